@@ -229,10 +229,9 @@ lab: program ## inject faults into real agents and write bin/lab.html (root, abo
 	$(call run_lab,$(AT_ONCE),$(LAB_FLAGS))
 
 # The variables reach the command through the environment, so that paths can have any characters.
-# Checks that fail wait for their timeout, so more may run at a time than are active.
 conform: ## check a serf binary against the manual (AGENT=path LEVEL=wire SECTION=pings KNOWN=file JUNIT=file)
 	@$(GO) test -vet=off -tags $(TAGS),real -c -o bin/conform ./sim/real/conform
-	@bin/conform -test.run='^Test(Gossip|Serf|RPC|CLI|Agent|Handler)$$' -test.parallel=48 \
+	@bin/conform -test.run='^Test(Gossip|Serf|RPC|CLI|Agent|Handler)$$' \
 	  $${AGENT+"-agent=$$AGENT"} -level="$${LEVEL:-all}" -section="$$SECTION" -known="$$KNOWN" -junit="$$JUNIT"
 
 FOR     ?= 30m
@@ -251,7 +250,7 @@ suite_http = $(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
 suite_doctor = $(REAL) -timeout 30m ./sim/real/doctor -runs 200
 # check our and Debian's serf against the specification
 suite_conform = (cd sim/real/conform && $(REAL) -timeout 5m) && $(CONFORM_DEBIAN)
-# check that the conformance tests find 26 wrong agents and pass a minimal one, about 15 min
+# check that the conformance tests find 33 wrong agents and pass a minimal one, about 30 min
 suite_conform-wrong = $(REAL) -v -timeout 0 -run WrongAgents ./sim/real/conform -wrong
 # check that what worked with the last release still works; needs the git history
 suite_compat = $(REAL) -timeout 15m ./sim/real/compat

@@ -7,6 +7,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -184,6 +186,15 @@ func (a *agentProc) kill() {
 	a.Process.Kill()
 }
 
+// killGroup is kill for a binary that may be a script, and run the agent as its child. It waits
+// until the gossip port is free.
+func (a *agentProc) killGroup() {
+	_ = syscall.Kill(-a.Process.PID(), syscall.SIGKILL) // fails if it has just exited
+	a.kill()
+	a.t.expect(process.Poll(replyTimeout, pollInterval, func() bool { return !accepts(a.gossip()) }),
+		"a killed agent closes its ports", plain("they are still open"))
+}
+
 // status waits until the process has exited and returns its status.
 func (a *agentProc) status() int {
 	a.exitExpected = true
@@ -198,6 +209,10 @@ func (a *agentProc) exited() bool { return !a.Process.Running() }
 
 // gossip returns the address for packets and streams.
 func (a *agentProc) gossip() string { return a.ip + ":7946" }
+
+func (a *agentProc) udpAddr() net.Addr {
+	return net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.gossip()))
+}
 
 // addresses holds the loopback addresses that freeAddress has returned.
 var addresses sync.Map

@@ -90,6 +90,8 @@ const (
 	activeMax = 24
 	// activeFor is the time after which a check only waits, and no longer counts as active.
 	activeFor = 5 * time.Second
+	// runningMax also counts the checks that only wait, so that their waits overlap.
+	runningMax = 72
 )
 
 var active = make(chan struct{}, activeMax)
@@ -134,6 +136,8 @@ func runCheck(t *testing.T, f family, c check) *trial {
 			return tr
 		case tr.stalled.Load() && c.level == wire && tr.deaths() == "": // a stall excuses no crash
 			fmt.Printf("repeating %s, because the machine has stalled its peers\n%s\n", name, tr.failure)
+		case tr.isTimed && tr.deaths() == "":
+			fmt.Printf("repeating %s, because a delay can cause its failure\n%s\n", name, tr.failure)
 		case *knownList != "debian":
 			return tr
 		default:

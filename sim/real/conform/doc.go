@@ -33,7 +33,11 @@
 // The level wire requires no rule that Protocol marks as ours or optional. A check must also pass
 // on a busy machine: wait with letRun instead of sleeping, and use wanProfile if the agent's own
 // suspicion of a silent member would change the result. Pings are not a clock, because an agent may
-// also send them outside probes.
+// also send them outside probes. Put a step that a delay can still fail into timed.
+//
+// Try a rule in more than its shortest case: after the timers have run out, at each limit of size,
+// after a ring buffer has gone round, with two things of one name at a time, and in a large
+// cluster. If the agent waits for a reply, also send each message that must not count as one.
 //
 // Checks of the families Gossip and Serf may use RPC, commands and the log only at the level
 // interface. At the other levels, helpers such as awaitStatus read the agent's table by push/pull.

@@ -4,15 +4,16 @@ package conform
 
 import (
 	"fmt"
+	"net"
 	"slices"
+	"strings"
 )
 
 // This file checks members on other ports, and the two forms of an IPv4 address.
 
 // expectReached checks that the agent sends to a peer by each field that can have its address. The
 // requests come from another peer, so that the agent cannot just reply to their source.
-func (t *trial) expectReached(target *peer) {
-	a, p := t.cluster()
+func (t *trial) expectReached(a *agentProc, p, target *peer) {
 	target.join(a)
 	target.await("a probe", isKind(typePing))
 	p.send(a, target.ping(a, 7))
@@ -22,6 +23,19 @@ func (t *trial) expectReached(target *peer) {
 	target.await("the ack of its query", isReplyTo(1))
 	p.send(a, append(user(serfRelay, relayTo(target)), message(serfResponse, response{LTime: 9, ID: 2, From: p.name})...))
 	target.await("the relayed reply", isReplyTo(2))
+	lost := target.indirect(4300, p, true)
+	lost.Node = "unknown"
+	p.send(a, message(typeIndirectPing, lost))
+	target.await("a nack", isNack(4300))
+	target.awaitNewEvent(a, p)
+	target.setSilent(true, false)
+	target.awaitStream("a ping", isStream(typePing))
+	i := decodeAs[indirectPing](p.await("an indirect ping about "+target.name, isIndirectPingFor(target.name)).body)
+	t.equal("Target and Port", fmt.Sprint(net.IP(i.Target), i.Port), fmt.Sprint(net.IP(target.addr()), target.port))
+	for _, r := range target.streamsSince(0) {
+		t.expect(strings.Contains(r.layers, "encrypt") == (target.key != nil), "streams that are encrypted if the agent has a key", r)
+	}
+	t.equal("packets that could not be opened", p.undecodable()+target.undecodable(), 0)
 }
 
 // expectUpdate announces a member twice, each time with its address in 4 or in 16 bytes. The agent
@@ -41,15 +55,35 @@ func (p *peer) expectUpdate(a *agentProc, name string, firstIsLong, secondIsLong
 }
 
 func addressChecks() []check {
-	const reached = " gets probes, acks, indirect pings, replies to its queries and relayed replies."
+	const reached = " gets probes on all paths, gossip, acks, nacks, replies to its queries and relayed replies."
 	return []check{
 		{"4.6", "other-ports-are-reached", wire, inMessages,
 			"A member on a port other than the agent's" + reached, func(t *trial) {
-				t.expectReached(t.open(&peer{name: "p2", ip: freeAddress(t), port: 7947}))
+				a, p := t.cluster()
+				// The port needs all 16 bits, and is above those that Linux assigns.
+				t.expectReached(a, p, t.open(&peer{name: "p2", ip: freeAddress(t), port: 61946}))
 			}},
 		{"4.6", "long-addresses-are-reached", wire, inEncoding,
 			"A member that sends its IPv4 address in 16 bytes" + reached, func(t *trial) {
-				t.expectReached(t.open(&peer{name: "p2", ip: freeAddress(t), port: 7946, long: true}))
+				a, p := t.cluster()
+				t.expectReached(a, p, t.open(&peer{name: "p2", ip: freeAddress(t), port: 7946, long: true}))
+			}},
+		{"4.6", "unreachable-members-stop-nothing", wire, inEncoding,
+			"The agent stores a member with an IPv6 address unchanged, and keeps probing and gossiping although packets to that member or to a closed port fail.", func(t *trial) {
+				a, p := t.cluster()
+				v6, closed := p.alive(1), p.alive(1)
+				v6.Node, v6.Addr = "v6", net.IPv6loopback
+				// If this fails, the host has no IPv6, and the port belongs to no other program either.
+				if conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback}); err == nil {
+					defer conn.Close()
+					v6.Port = conn.LocalAddr().(*net.UDPAddr).AddrPort().Port()
+				}
+				closed.Node, closed.Addr = "closed", netIP(freeAddress(t))
+				p.send(a, message(typeAlive, v6), message(typeAlive, closed))
+				p.awaitEntry(a, "v6", "has the address ::1", func(n nodeState) bool { return slices.Equal(n.Addr, v6.Addr) })
+				p.awaitPingsSince(p.mark(), 3)
+				p.awaitEntry(a, "closed", "is not alive", func(n nodeState) bool { return n.State != stateAlive })
+				p.awaitNewEvent(a, p)
 			}},
 		// HashiCorp Serf compares addresses byte for byte. That does no harm as long as no member
 		// changes the form, so the level wire can require no more than these two checks.

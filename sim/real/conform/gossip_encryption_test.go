@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 )
@@ -80,20 +81,46 @@ var cipherChecks = []check{
 			}
 		}},
 	{"8.1", "nonces-differ", wire, inEncryption,
-		"Each encrypted packet has a new nonce.", func(t *trial) {
-			a, p := t.encrypted(key1)
-			seen := map[string]bool{}
-			for seq := uint32(1); seq <= 20; seq++ {
-				p.send(a, p.ping(a, seq))
-				nonce := string(p.awaitAck(seq).packet[1:13])
-				t.expect(!seen[nonce], "a nonce used once", []byte(nonce))
-				seen[nonce] = true
+		"Each encrypted packet and stream has a new nonce, which neither another agent nor a previous run has used.", func(t *trial) {
+			p, users := t.peer("p1", wrapping{key: key1}), map[string]string{}
+			note := func(user string, nonce []byte) {
+				earlier, isUsed := users[string(nonce)]
+				t.expect(!isUsed, "a nonce used once", plain(fmt.Sprintf("%x in %s and in %s", nonce, earlier, user)))
+				users[string(nonce)] = user
 			}
+			collect := func(a *agentProc, run string) {
+				mark := p.mark()
+				for range 30 {
+					for seq := range uint32(10) {
+						p.send(a, message(typePing, ping{SeqNo: seq, Node: a.Node}))
+					}
+					p.roundTrip(a)
+				}
+				for messages := p.since(mark); len(messages) > 0; messages = messages[messages[0].parts:] {
+					note("a packet of "+run, messages[0].packet[1:13])
+				}
+				for seq := range uint32(5) {
+					note("a stream of "+run, p.request(a, message(typePing, ping{SeqNo: seq, Node: a.Node})).whole[6:18])
+				}
+			}
+			// Both start in the same second, which is enough for generators that the clock seeds.
+			s := setup{key: key1, args: []string{"-encrypt=" + keyText(key1)}}
+			a, b := t.launch(s), t.launch(s)
+			a.awaitReady()
+			b.awaitReady()
+			collect(a, "the first agent")
+			collect(b, "the second agent")
+			s.ip = a.ip
+			a.killGroup()
+			collect(t.start(s), "the restarted agent")
 		}},
 	{"8.3", "plaintext-is-dropped", wire, inEncryption,
-		"An agent with a key ignores a packet that is not encrypted.", func(t *trial) {
-			a, p := t.encrypted(key1)
-			p.raw(a, p.ping(a, 1))
+		"An agent with a key ignores a packet that is not encrypted, in any wrapper, and even from a member.", func(t *trial) {
+			a, p := t.encryptedCluster()
+			m := p.ping(a, 1)
+			for _, packet := range [][]byte{m, compound(m, m), compress(m), checksum(m)} {
+				p.raw(a, packet)
+			}
 			p.fence(a, 2)
 			p.never("no ack to a plaintext ping", isAck(1))
 		}},
@@ -155,13 +182,15 @@ var cipherChecks = []check{
 			p.fence(a, 1)
 		}},
 	{"8.5", "every-key-of-the-ring-opens", wire, inEncryption,
-		"A ping that is encrypted with the second key of the keyring gets an ack, in a packet and over a stream.", func(t *trial) {
-			a := t.agentWithKeyring(key1, key2)
-			p := t.peer("p1", wrapping{key: key1})
-			p.raw(a, seal(1, key2, p.ping(a, 1), nil))
-			p.awaitAck(1) // opened with key1
-			r, err := p.exchangeInTime(a, wrapping{key: key2}.stream(p.ping(a, 2)))
-			t.expect(err == nil && r.kind == typeAck, "an ack over the stream", answerText(r, err))
+		"A ping that is encrypted with any of six keys of the keyring gets an ack with the primary key, in a packet and over a stream.", func(t *trial) {
+			keys := [][]byte{key1, key2, testKey(1, 16), testKey(2, 24), testKey(3, 32), testKey(4, 16)}
+			a, p := t.agentWithKeyring(keys...), t.peer("p1", wrapping{key: key1})
+			for i, key := range append(keys, key1) {
+				p.raw(a, seal(1, key, p.ping(a, uint32(i)), nil))
+				p.awaitAck(uint32(i)) // opened with key1
+				r, err := p.exchangeInTime(a, wrapping{key: key}.stream(p.ping(a, 2)))
+				t.expect(err == nil && r.kind == typeAck, "an ack over the stream", answerText(r, err))
+			}
 		}},
 	{"8.5", "the-primary-seals", wire, inEncryption,
 		"The agent encrypts an ack with its primary key, whichever key the ping had.", func(t *trial) {
@@ -206,6 +235,10 @@ var cipherChecks = []check{
 		"An agent with a key answers a stream that is not encrypted with an error message.", func(t *trial) {
 			a, p := t.encrypted(key1)
 			p.expectErrorReply(a, message(typePing, ping{SeqNo: 1, Node: a.Node}))
+			join := pushPull(true, nil, p.self(1))
+			p.expectErrorReply(a, join)
+			p.expectErrorReply(a, compress(join))
+			t.equal("number of members", len(a.members()), 1)
 		}},
 	{"11.3", "error-replies-are-encrypted", wire, inStreams,
 		"An agent with a key encrypts its error messages.", func(t *trial) {
@@ -243,12 +276,26 @@ var cipherChecks = []check{
 			p.expectErrorReply(a, append([]byte{typeEncrypt, 0, 0, 0, byte(len(box))}, box...))
 		}},
 	{"8", "encrypted-cluster-of-scripted-peer", wire, inEncryption,
-		"An agent with a key encrypts its probes and its gossip.", func(t *trial) {
-			a, p := t.encrypted(key1)
-			p.join(a)
-			p.await("a ping under the key", isKind(typePing))
-			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "deploy"}))
-			p.await("the user event", isSerf(serfUserEvent))
-			t.equal("packets that could not be opened", p.undecodable(), 0)
+		"An agent with a key encrypts all that it sends: probes, gossip, nacks, replies to queries, relayed replies and its own streams.", func(t *trial) {
+			a, p := t.encryptedCluster()
+			t.expectReached(a, p, t.peer("p2", p.wrapping))
+		}},
+	{"8.3", "plain-replies-do-not-count", wire, inEncryption,
+		"For an agent with a key, an ack that is not encrypted does not end a probe, in a packet or over a stream.", func(t *trial) {
+			a, p := t.encryptedCluster()
+			plainAck := func(b []byte) []byte { return message(typeAck, ack{SeqNo: decodeAs[ping](b).SeqNo}) }
+			p.follow(script{
+				onMessage: func(m received) {
+					if m.kind == typePing {
+						_, _ = p.udp.WriteTo(plainAck(m.body), a.udpAddr()) // fails if the check has ended
+					}
+				},
+				onStream: func(r streamRequest, conn net.Conn) bool {
+					_ = p.write(conn, a.Node, plainAck(r.body)) // the agent may have hung up
+					return true
+				},
+			})
+			p.setSilent(true, true)
+			p.await("a suspect message about itself", p.isAccused(typeSuspect))
 		}},
 }

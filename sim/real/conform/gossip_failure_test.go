@@ -27,9 +27,13 @@ var failureReportChecks = []check{
 			t.hasFields(p.await("the refutation", isAliveAt(a.Node, 2)).body, own.alive())
 		}},
 	{"12.4", "dead-self-is-refuted", wire, inStates,
-		"The agent refutes a dead message about itself by an alive message with the next incarnation.", func(t *trial) {
+		"The agent refutes a dead message about itself by an alive message with the next incarnation, even the leave of a previous run.", func(t *trial) {
 			a, p := t.cluster()
 			p.expectRefutation(a, typeDead, 1, 2)
+			p.send(a, message(typeDead, failureReport{2, a.Node, a.Node}))
+			p.await("alive about n1 with incarnation 3", isAliveAt(a.Node, 3))
+			n, _ := a.table().node(a.Node)
+			t.expect(n.State == stateAlive && n.Incarnation == 3, "an own entry that is alive with incarnation 3", n)
 		}},
 	{"12.5", "refutation-exceeds-the-accusation", wire, inStates,
 		"The agent refutes a suspect message about itself that has incarnation 50 with incarnation 51.", func(t *trial) {
@@ -37,11 +41,14 @@ var failureReportChecks = []check{
 			p.expectRefutation(a, typeSuspect, 50, 51)
 		}},
 	{"12.5", "each-refutation-raises-the-incarnation", wire, inStates,
-		"Each of several refutations increases the agent's incarnation by one.", func(t *trial) {
+		"Each of many refutations increases the agent's incarnation by one.", func(t *trial) {
 			a, p := t.cluster()
 			p.expectRefutation(a, typeSuspect, 1, 2)
 			p.expectRefutation(a, typeSuspect, 2, 3)
 			p.expectRefutation(a, typeDead, 3, 4)
+			for i := uint32(4); i < 20; i++ {
+				p.expectRefutation(a, typeSuspect, i, i+1)
+			}
 		}},
 	{"12.3", "old-suspicion-of-self-is-ignored", wire, inStates,
 		"The agent does not refute a suspect or dead message about itself with an older incarnation.", func(t *trial) {
@@ -188,25 +195,55 @@ var failureReportChecks = []check{
 		}},
 	// Debian's serf keeps members that have left.
 	{"12.4", "the-dead-are-removed", wire, inStates,
-		"With the local profile, a dead member is removed from the table within 45 s.", func(t *trial) {
+		"With the local profile, a dead member is removed from the table after 15 to 45 s, and can then join again with its first incarnation.", func(t *trial) {
 			a, p := t.cluster()
-			p.addFailed(a, "x")
+			x := t.peer("x")
+			x.setSilent(true, true)
+			p.letPass(a, time.Now().Add(5*time.Second)) // the time counts from the death, not from the start
+			start := time.Now()
+			p.addInState(a, stateDead, x.alive(1))
 			t.eventuallyIn(3*15*time.Second, "a table without x", func() (any, bool) {
 				n, listed := a.table().node("x")
 				return n, !listed
 			})
+			took := time.Since(start)
+			t.expect(took > 14*time.Second, "a table with x for 15 s", took)
+			x.resume()
+			x.join(a)
+			x.awaitPingsSince(x.mark(), 2)
 		}},
 	{"12.2", "the-dead-come-back", wire, inStates,
-		"An alive message with a newer incarnation makes a dead member alive.", func(t *trial) {
+		"An alive message with a newer incarnation makes a dead or left member alive: it is not removed later, is probed again, and can fail again.", func(t *trial) {
 			a, p := t.cluster()
-			x := p.silentMember("x", 5)
-			p.send(a, message(typeAlive, x))
-			a.awaitStatus("x", "alive")
-			p.send(a, message(typeDead, failureReport{5, "x", "reporter"}))
-			a.awaitStatus("x", "failed")
-			x.Incarnation = 6
-			p.send(a, message(typeAlive, x))
-			a.awaitStatus("x", "alive")
+			var returned []*peer
+			for _, state := range []int{stateDead, stateLeft} {
+				x := t.peer(stateNames[state])
+				x.setSilent(true, true)
+				p.addInState(a, state, x.alive(1))
+				p.letPass(a, time.Now().Add(4*time.Second)) // a probe round passes without x
+				x.resume()
+				x.announce(a)
+				a.awaitStatus(x.name, "alive")
+				returned = append(returned, x)
+			}
+			t.timed(func() {
+				for range 22 { // beyond the time for which the dead stay, and a probe round
+					p.letRun(a, time.Second)
+					for _, x := range returned {
+						m, _ := a.member(x.name)
+						t.equal("status of the member that was "+x.name, m.Status, "alive")
+					}
+				}
+			})
+			for _, x := range returned {
+				x.awaitPingsSince(x.mark(), 1)
+			}
+			x := returned[0]
+			x.setSilent(true, true)
+			for _, from := range []string{"first", "second"} {
+				p.send(a, message(typeSuspect, failureReport{x.incarnation(), x.name, from}))
+			}
+			a.awaitStatus(x.name, "failed")
 		}},
 	{"12.2", "the-dead-need-a-newer-incarnation", wire, inStates,
 		"An alive message with the known incarnation does not make a silent dead member alive.", func(t *trial) {
@@ -223,8 +260,13 @@ var failureReportChecks = []check{
 			t.equal("status of x", m.Status, "failed")
 		}},
 	{"13.5", "suspicion-lasts-three-intervals", wire, inSuspicion,
-		"With the local profile and two members, a suspicion lasts at least 3 s.", func(t *trial) {
+		"With the local profile and two members, a suspicion lasts at least 3 s, also soon after a refuted one.", func(t *trial) {
 			a, p := t.cluster()
+			p.send(a, message(typeSuspect, failureReport{1, p.name, "reporter"}))
+			t.prepare("p1 refutes a suspicion", func() {
+				p.awaitEntry(a, p.name, "has refuted", func(n nodeState) bool { return n.Incarnation > 1 })
+			})
+			p.letRun(a, 1500*time.Millisecond)
 			p.setSilent(true, true)
 			start := time.Now()
 			p.announce(a) // ends a suspicion that a late ack has caused
@@ -234,8 +276,9 @@ var failureReportChecks = []check{
 			t.expect(took > 2700*time.Millisecond, "3 s of suspicion", took)
 		}},
 	{"13.5", "timeout-is-dead-from-self", wire, inSuspicion,
-		"When a suspicion ends, the agent gossips a dead message with its own name as From.", func(t *trial) {
+		"When a suspicion ends, the agent gossips a dead message with the suspect's incarnation, and its own name as From.", func(t *trial) {
 			a, p := t.cluster()
+			p.raiseIncarnation(a)
 			p.setSilent(true, true)
 			m := p.await("dead about itself", p.isAccused(typeDead))
 			t.hasFields(m.body, failureReport{p.incarnation(), p.name, a.Node})
@@ -253,16 +296,18 @@ var failureReportChecks = []check{
 			t.expect(took > 2700*time.Millisecond, "3 s of suspicion", took)
 		}},
 	{"13.5", "the-accuser-does-not-confirm", wire, inSuspicion,
-		"Further suspect messages with the same From do not shorten a suspicion.", func(t *trial) {
+		"Further suspect messages with the same From neither shorten nor prolong a suspicion, which lasts 18 s with the local profile and three members.", func(t *trial) {
 			a, p := t.cluster()
-			start := time.Now()
-			p.send(a, message(typeAlive, p.silentMember("x", 5)))
-			p.await("the agent's suspicion of x", isAbout(typeSuspect, "x"))
-			pace := time.Tick(time.Second)
-			for range 10 { // repeat the agent's own suspicion for 10 s
-				p.send(a, message(typeSuspect, failureReport{5, "x", a.Node}))
-				<-pace
-			}
+			start, x := time.Now(), p.silentMember("x", 1)
+			p.send(a, message(typeAlive, x))
+			t.prepare("the agent suspects x", func() { p.await("the agent's suspicion of x", isAbout(typeSuspect, "x")) })
+			t.eventuallyIn(18*time.Second+replyTimeout, "a dead message about x", func() (any, bool) {
+				// A suspect entry counts as a message from the agent, too.
+				p.send(a, message(typeSuspect, failureReport{1, "x", a.Node}))
+				p.pushPull(a, false, nil, x.entry(stateSuspect))
+				p.letRun(a, time.Second)
+				return plain(noMatch), slices.ContainsFunc(p.since(0), isAbout(typeDead, "x"))
+			})
 			p.never("no dead message about x within the 18 s of an unconfirmed suspicion", func(m received) bool {
 				return isAbout(typeDead, "x")(m) && m.at.Sub(start) < 17*time.Second
 			})
@@ -285,4 +330,15 @@ var failureReportChecks = []check{
 
 func isSuspectFrom(name string) func(received) bool {
 	return func(m received) bool { return m.kind == typeSuspect && decodeAs[failureReport](m.body).From == name }
+}
+
+// raiseIncarnation gives the peer an incarnation that differs from the agent's and from the first.
+func (p *peer) raiseIncarnation(a *agentProc) {
+	p.mu.Lock()
+	p.own.Incarnation += 5
+	p.mu.Unlock()
+	p.announce(a)
+	p.t.prepare(p.name+" announces a newer incarnation", func() {
+		p.awaitEntry(a, p.name, "has that incarnation", func(n nodeState) bool { return n.Incarnation == p.incarnation() })
+	})
 }

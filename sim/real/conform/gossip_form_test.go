@@ -4,6 +4,7 @@ package conform
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -77,6 +78,76 @@ var formChecks = []check{
 			t.expectOldProfile("a ping", p.await("a ping", isKind(typePing)).body)
 			p.ask(a, p.query(5, 1, "up"), "an ack", isAckOf)
 			t.expectOldProfile("the ack of a query", p.await("the ack", isReplyTo(1)).body)
+			// The peer sends only the old profile, so this also holds for messages that are passed on.
+			x := t.peer(strings.Repeat("x", 40))
+			x.join(a)
+			q := x.query(6, 2, "_serf_conflict")
+			q.Payload, q.RelayFactor = []byte(x.name), 1
+			t.expectOldProfile("a vote", x.ask(a, q, "a vote", isAnswerOf).Payload)
+			x.setSilent(true, true)
+			x.await("a suspect message about itself", x.isAccused(typeSuspect))
+			for _, m := range slices.Concat(p.since(0), x.since(0)) {
+				t.expectOldProfile(show(m), m.body)
+			}
+			a, p = t.encryptedCluster()
+			q = p.query(5, 1, "_serf_list-keys")
+			q.Payload = keyQuery(nil)
+			t.expectOldProfile("a list of keys", p.ask(a, q, "a list of keys", isAnswerOf).Payload)
+		}},
+	{"3.2", "unknown-keys-are-skipped-everywhere", wire, inEncoding,
+		"An unknown key is skipped in each kind of message: in acks, indirect pings, push/pulls, queries, and alive, suspect and dead messages.", func(t *trial) {
+			extended := func(v any) fields {
+				f := decodeAs[fields](body(v))
+				f["Aaa"], f["Zzz"] = []any{1, "x", fields{"k": nil}}, noise(40)
+				return f
+			}
+			a, p := t.agent(), t.peer("p1")
+			p.request(a, append(message(typePushPull, extended(pushPullHeader{Nodes: 1, Join: true})), body(extended(p.self(1)))...))
+			a.awaitStatus(p.name, "alive")
+			p.follow(script{onMessage: func(m received) {
+				if m.kind == typePing {
+					p.sendTo(a.udpAddr(), message(typeAck, extended(ack{SeqNo: decodeAs[ping](m.body).SeqNo})))
+				}
+			}})
+			p.setSilent(true, true)
+			p.expectNoSuspicion(a)
+			p.resume()
+			p.send(a, user(serfQuery, extended(p.query(5, 1, "up"))))
+			p.await("the ack of its query", isReplyTo(1))
+			x := p.silentMember("x", 1)
+			p.send(a, message(typeIndirectPing, extended(p.indirectTo(7, x))))
+			p.await("a nack", isNack(7))
+			p.send(a, message(typeAlive, extended(x)))
+			a.awaitStatus("x", "alive")
+			p.send(a, message(typeSuspect, extended(failureReport{2, "x", p.name})))
+			p.awaitEntry(a, "x", "has incarnation 2", func(n nodeState) bool { return n.Incarnation == 2 })
+			p.send(a, message(typeDead, extended(failureReport{2, "x", "x"})))
+			a.awaitStatus("x", "left")
+		}},
+	{"3.2", "incarnations-have-32-bits", wire, inEncoding,
+		"Incarnations keep their values and their order beyond 8, 16 and 31 bits, for other members and for the agent.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.liveMember("x", 1)
+			for _, x.Incarnation = range []uint32{127, 255, 256, 1<<16 - 1, 1 << 16, 1<<31 - 1, 1 << 31} {
+				p.send(a, message(typeAlive, x))
+				p.await(fmt.Sprint("alive about x with incarnation ", x.Incarnation), isAliveAt("x", x.Incarnation))
+			}
+			for _, i := range []uint32{127, 255, 1<<16 - 1, 1<<31 - 1} {
+				p.expectRefutation(a, typeSuspect, i, i+1)
+			}
+		}},
+	{"3.2", "names-and-tags-are-any-bytes", wire, inEncoding,
+		"Members keep their names and tags byte for byte: names that differ only in case or after 127 bytes, text that is not ASCII, and 512 bytes of tags that are not UTF-8.", func(t *trial) {
+			a, p := t.cluster()
+			long := strings.Repeat("n", 127)
+			for _, name := range []string{"x", "X", "x.example", "N1", "n11", long + "a", long + "b", "zürich"} {
+				x := p.liveMember(name, 1)
+				x.Meta = padded(512, func(padding []byte) []byte { return tags(map[string]string{"k": string(padding), "name": name}) })
+				p.send(a, message(typeAlive, x))
+				t.hasFields(p.await("alive about "+name, isAbout(typeAlive, name)).body, x)
+				n, _ := a.table().node(name)
+				t.equal("entry of "+name, n.alive(), x)
+			}
 		}},
 	{"3.1", "keys-are-sorted", dropIn, inEncoding,
 		"Probes, indirect pings, replies and messages about members have sorted keys and the shortest forms.", func(t *trial) {

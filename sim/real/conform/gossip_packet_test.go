@@ -11,8 +11,8 @@ import (
 
 func gossipChecks() []check {
 	return slices.Concat(packetChecks, toleranceChecks(), wrapperChecks, encryptionChecks(), streamChecks, slowStreamChecks(), stateChecks,
-		addressChecks(),
-		failureReportChecks, probeChecks, helperChecks, disseminationChecks, formChecks, timingChecks, gossipLogChecks())
+		ownStreamChecks(), addressChecks(), transitionChecks(), failureReportChecks, suspicionChecks, probeChecks, ackChecks,
+		helperChecks, disseminationChecks, spreadChecks, formChecks, timingChecks, gossipLogChecks())
 }
 
 var packetChecks = []check{
@@ -56,19 +56,38 @@ var packetChecks = []check{
 			t.ackAtOwnSocket(a, ping{SeqNo: 5, Node: a.Node})
 		}},
 	{"4.1", "ack-repeats-seq", wire, inPings,
-		"A ping is answered by an ack with the same SeqNo, from 0 to 4294967295.", func(t *trial) {
+		"A ping is answered by an ack with the same SeqNo, from 0 to 4294967295, also if an earlier ping had that number.", func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")
 			for _, seq := range []uint32{0, 1, 127, 128, 255, 256, 65535, 65536, 1<<32 - 1} {
 				p.send(a, p.ping(a, seq))
 				p.awaitAck(seq)
 			}
+			for _, sender := range []*peer{p, t.peer("p2")} {
+				mark := sender.mark()
+				sender.send(a, sender.ping(a, 1))
+				sender.awaitSince(mark, "an ack for a number that was used before", isAck(1))
+			}
 		}},
 	{"4.1", "ping-for-another-name-has-no-answer", wire, inPings,
-		"A ping whose Node is the name of another member gets no ack.", func(t *trial) {
+		"A ping whose Node is the name of another member gets no ack, even if one name begins with the other.", func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")
-			p.send(a, message(typePing, ping{SeqNo: 7, Node: "other", SourceAddr: p.addr(), SourcePort: 7946, SourceNode: p.name}))
+			for _, name := range []string{"other", a.Node[:3], a.Node + "2", a.Node + ".example"} {
+				p.send(a, message(typePing, ping{SeqNo: 7, Node: name, SourceAddr: p.addr(), SourcePort: 7946, SourceNode: p.name}))
+			}
 			p.fence(a, 8)
 			p.never("no ack to a ping for another name", isAck(7))
+		}},
+	{"4.1", "departed-members-get-acks", wire, inPings,
+		"A member that the agent has as suspect, dead or left still gets acks, and replies to its push/pulls and queries.", func(t *trial) {
+			a, p := t.cluster()
+			for i, state := range []int{stateSuspect, stateDead, stateLeft} {
+				x := t.peer(stateNames[state])
+				x.setSilent(true, true)
+				p.addInState(a, state, x.alive(1))
+				x.fence(a, 1)
+				x.ask(a, x.query(5, uint32(i+1), "up"), "the ack of its query", isAckOf)
+				x.pushPull(a, true, nil, x.self(1))
+			}
 		}},
 	{"4.1", "names-are-case-sensitive", wire, inPings,
 		"A ping whose Node differs from the agent's name only in case gets no ack.", func(t *trial) {

@@ -3,7 +3,9 @@
 package conform
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -12,13 +14,33 @@ import (
 
 var probeChecks = []check{
 	{"13.3", "members-are-pinged", wire, inDetection,
-		"The agent pings each other member again and again.", func(t *trial) {
-			a, p, q := t.relayCluster()
-			r := t.peer("p3")
-			r.join(a)
-			for _, member := range []*peer{p, q, r} {
-				member.awaitPings(2)
+		"The agent pings one of 12 members each second, in rounds that visit each once, also while members change.", func(t *trial) {
+			a, p := t.cluster()
+			p.awaitPings(1) // the others join during a round
+			p.addCrowd(a, 10)
+			changing, mark := p.liveMember("changing", 0), p.mark()
+			probes, seen := map[string]int{}, map[uint32]bool{}
+			gaps, last := []time.Duration{}, time.Now()
+			for len(probes) < 12 || slices.Min(slices.Collect(maps.Values(probes))) < 2 {
+				changing.Incarnation++
+				p.send(a, message(typeAlive, changing))
+				m := p.awaitSince(mark, "another ping", func(m received) bool {
+					return m.kind == typePing && !seen[decodeAs[ping](m.body).SeqNo]
+				})
+				q := decodeAs[ping](m.body)
+				gaps, last = append(gaps, m.at.Sub(last)), m.at
+				seen[q.SeqNo] = true
+				probes[q.Node]++
+				// After a late ack, a suspect can get any number of pings. Any other member gets
+				// those of three rounds, the first being in progress, and tests of its port.
+				wasSuspected := len(p.matching(0, isAbout(typeSuspect, q.Node))) > 0
+				t.timed(func() {
+					t.expect(probes[q.Node] <= either(wasSuspected, 100, 5), "two probes of each member before the sixth of any", probes)
+				})
 			}
+			slices.Sort(gaps)
+			median := gaps[len(gaps)/2]
+			t.timed(func() { t.expect(median < 1500*time.Millisecond, "usually 1 s between two probes", median) })
 		}},
 	{"4.1", "pings-name-recipient-and-sender", wire, inDetection,
 		"The ping of a probe has its target as Node, and the agent as SourceNode, SourceAddr and SourcePort.", func(t *trial) {
@@ -44,8 +66,9 @@ var probeChecks = []check{
 			t.expect(took > 2*time.Second, "six pings of one member in more than 2 s", took)
 		}},
 	{"13.3", "no-ack-brings-a-stream-ping", wire, inDetection,
-		"If a probe gets no ack, the agent repeats its ping over a stream, with the same SeqNo.", func(t *trial) {
-			_, p := t.cluster()
+		"If a probe gets no ack, the agent repeats its ping over a stream, with the same SeqNo, even for a member whose highest version is 3.", func(t *trial) {
+			a, p := t.agent(), t.peer("p1")
+			p.joinWithVersions(a, 1, 3, 2, 2, 5, 5)
 			p.setSilent(true, false)
 			// An agent may also ping over a stream for other reasons, such as a test of the port.
 			probes := map[uint32]bool{}
@@ -79,10 +102,12 @@ var probeChecks = []check{
 			}
 		}},
 	{"13.3", "silence-is-suspicion", wire, inDetection,
-		"If a probe gets no ack on any path, the agent gossips a suspect message with its own name as From.", func(t *trial) {
+		"If a probe gets no ack on any path, the agent gossips a suspect message with the member's incarnation, and its own name as From.", func(t *trial) {
 			a, p := t.cluster()
+			p.raiseIncarnation(a)
+			p.awaitPings(2) // earlier acks do not count for a later probe
 			p.setSilent(true, true)
-			m := p.await("suspect", p.isAccused(typeSuspect))
+			m := p.await(fmt.Sprint("suspect with incarnation ", p.incarnation()), p.isAccused(typeSuspect))
 			t.hasFields(m.body, failureReport{p.incarnation(), p.name, a.Node})
 		}},
 	{"13.3", "suspects-are-pinged-with-their-suspicion", dropIn, inChecks,
@@ -105,21 +130,21 @@ var probeChecks = []check{
 			p.await("suspect about itself", p.isAccused(typeSuspect))
 		}},
 	{"13.3", "a-refuted-suspicion-ends", wire, inStates,
-		"An alive message with a newer incarnation makes a suspect alive again, without a dead message about it.", func(t *trial) {
-			a, p, _ := t.relayCluster() // with a third member, p1 has 18 s to refute
+		"An alive message with a newer incarnation makes a suspect alive again, without a dead message about it, even when the time of the suspicion is over.", func(t *trial) {
+			a, p, q := t.relayCluster() // with a third member, p1 has 18 s to refute
 			p.setSilent(true, true)
 			p.await("suspect", p.isAccused(typeSuspect))
 			p.refute(a)
+			p.resume()
+			t.timed(func() { t.expectNoVerdict(a, time.Now(), 20*time.Second, p, q) })
 		}},
 	{"13.3", "helpers-are-asked", wire, inDetection,
 		"If a probe gets no ack, another member gets an indirect ping with the probe's SeqNo, its target and Nack.", func(t *trial) {
 			a, p := t.cluster()
 			q := t.peer("p2")
-			q.join(a)
+			q.joinWithVersions(a, 1, 4, 2, 2, 5, 5) // the first version with nacks
 			p.setSilent(true, true)
-			m := q.await("an indirect ping about p1", func(m received) bool {
-				return m.kind == typeIndirectPing && decodeAs[indirectPing](m.body).Node == p.name
-			})
+			m := q.await("an indirect ping about p1", isIndirectPingFor(p.name))
 			i := decodeAs[indirectPing](m.body)
 			t.equal("Target", net.IP(i.Target).String(), p.ip)
 			t.equal("Port", i.Port, uint16(7946))
@@ -127,6 +152,47 @@ var probeChecks = []check{
 			t.equal("SourceNode", i.SourceNode, a.Node)
 			p.await("the ping of the same probe", func(m received) bool {
 				return m.kind == typePing && decodeAs[ping](m.body).SeqNo == i.SeqNo
+			})
+		}},
+	{"13.3", "helpers-are-alive", wire, inDetection,
+		"The helpers of a probe are other members than its target, and neither dead nor left.", func(t *trial) {
+			a, p := t.cluster(lanProfile)
+			helper := t.peer("helper")
+			helper.join(a)
+			p.addDeparted(a)
+			p.awaitPingsSince(p.mark(), 1) // earlier probes have ended
+			mark, helperMark := p.mark(), helper.mark()
+			p.setSilent(true, false) // it stays alive, and so is probed again
+			t.eventuallyIn(2*replyTimeout, "three indirect pings about p1 for the only possible helper", func() (any, bool) {
+				n := len(helper.matching(helperMark, isIndirectPingFor(p.name)))
+				return n, n >= 3
+			})
+			p.neverSince(mark, "no indirect ping about p1 for p1 or a departed member", isIndirectPingFor(p.name))
+		}},
+	{"13.6", "health-is-bounded", wire, inDetection,
+		"Many refutations delay the suspicion of a silent member by at most 7 probe intervals, and no longer after successful probes.", func(t *trial) {
+			a, p := t.cluster()
+			timeDetection := func() time.Duration {
+				start := time.Now()
+				p.setSilent(true, true)
+				p.await("a suspect message about itself", p.isAccused(typeSuspect))
+				took := time.Since(start)
+				p.resume()
+				p.announce(a)
+				return took
+			}
+			t.prepare("the agent refutes 30 suspicions", func() {
+				for i := range uint32(30) {
+					p.expectRefutation(a, typeSuspect, i+1, i+2)
+				}
+			})
+			t.timed(func() {
+				// An agent may also wait that long between its probes.
+				p.awaitPingsSince(p.mark(), 1)
+				timeDetection()
+				p.awaitPingsSince(p.mark(), 10)
+				took := timeDetection()
+				t.expect(took < 5*time.Second, "a suspicion within a few probe intervals after ten successful probes", took)
 			})
 		}},
 	{"4.12", "old-helpers-are-not-asked-for-nacks", wire, inIndirect,
@@ -160,15 +226,22 @@ var probeChecks = []check{
 			}
 		}},
 	{"13.3", "a-stray-ack-is-ignored", wire, inDetection,
-		"Acks and nacks with unknown numbers do not end a probe: a member that sends only those is suspected.", func(t *trial) {
+		"Only an ack with its SeqNo ends a probe: a member that sends acks with earlier, similar and unknown numbers, nacks, pings and gossip is suspected.", func(t *trial) {
 			a, p := t.cluster()
+			earlier := decodeAs[ping](p.await("a ping", isKind(typePing)).body).SeqNo
+			p.awaitPings(2)
 			p.setSilent(true, true)
-			seq := uint32(1000000)
-			t.eventually("a suspect message about p1", func() (any, bool) {
-				seq++
-				p.send(a, message(typeAck, ack{SeqNo: seq}), message(typeNack, nack{seq}))
-				return plain(noMatch), slices.ContainsFunc(p.since(0), p.isAccused(typeSuspect))
-			})
+			p.follow(script{onMessage: func(m received) {
+				if m.kind != typePing {
+					return
+				}
+				seq := decodeAs[ping](m.body).SeqNo
+				for _, other := range []uint32{earlier, 0, seq - 1, seq + 1, seq + 1<<8, seq + 1<<16, seq + 1<<31} {
+					p.sendTo(a.udpAddr(), message(typeAck, ack{SeqNo: other}))
+				}
+				p.sendTo(a.udpAddr(), message(typeNack, nack{seq}), p.ping(a, seq), message(typeAlive, p.alive(1)), event(uint64(seq%1000)+1, "e", nil))
+			}})
+			p.await("a suspect message about itself", p.isAccused(typeSuspect))
 		}},
 	{"13.6", "failed-probes-cost-health", dropIn, inDetection,
 		"After a failed probe without helpers, the health score in the stats is above 0.", func(t *trial) {
@@ -193,6 +266,19 @@ func (p *peer) indirect(seq uint32, target *peer, nack bool) indirectPing {
 	return indirectPing{SeqNo: seq, Target: target.addr(), Port: target.port, Node: target.name, Nack: nack, SourceAddr: p.addr(), SourcePort: p.port, SourceNode: p.name}
 }
 
+// indirectTo returns an indirect ping with Nack for a member that is not a peer.
+func (p *peer) indirectTo(seq uint32, x alive) indirectPing {
+	m := p.indirect(seq, p, true)
+	m.Node, m.Target, m.Port = x.Node, x.Addr, x.Port
+	return m
+}
+
+func isIndirectPingFor(name string) func(received) bool {
+	return func(m received) bool {
+		return m.kind == typeIndirectPing && decodeAs[indirectPing](m.body).Node == name
+	}
+}
+
 // pingIndirectly sends indirect pings to the agent until there is an ack. On a busy machine the
 // target can exceed the probe timeout of 200 ms, which results in a nack. The sequence number of m
 // increases with each attempt.
@@ -201,8 +287,7 @@ func (p *peer) pingIndirectly(a *agentProc, m indirectPing) received {
 	for range triesMax {
 		p.send(a, message(typeIndirectPing, m))
 		answer := p.await("an ack or nack", func(r received) bool {
-			return isAck(m.SeqNo)(r) ||
-				(r.kind == typeNack && decodeAs[nack](r.body).SeqNo == m.SeqNo)
+			return isAck(m.SeqNo)(r) || isNack(m.SeqNo)(r)
 		})
 		if answer.kind == typeAck {
 			return answer
@@ -215,10 +300,18 @@ func (p *peer) pingIndirectly(a *agentProc, m indirectPing) received {
 
 var helperChecks = []check{
 	{"13.4", "indirect-ack-has-the-original-number", wire, inIndirect,
-		"If the target acks, a helper sends an ack with the SeqNo of the indirect ping and an empty Payload.", func(t *trial) {
+		"If the target acks, a helper sends an ack with the SeqNo of the indirect ping and an empty Payload, and no nack.", func(t *trial) {
 			a, p, target := t.relayCluster()
-			m := p.pingIndirectly(a, p.indirect(4242, target, true))
-			t.hasFields(m.body, ack{SeqNo: decodeAs[ack](m.body).SeqNo})
+			target.setPayload(message(1, coordinate{Vec: make([]float64, 8), Error: 1.5, Height: 1e-5}))
+			for _, first := range []uint32{4242, 1<<32 - 100} {
+				m := p.pingIndirectly(a, p.indirect(first, target, true))
+				seq := decodeAs[ack](m.body).SeqNo
+				t.hasFields(m.body, ack{SeqNo: seq})
+				p.letRun(a, 500*time.Millisecond)
+				t.timed(func() { p.never("no nack after the ack", isNack(seq)) })
+			}
+			p.send(a, message(typeIndirectPing, p.indirect(7, target, false)))
+			t.timed(func() { p.await("an ack for an indirect ping that has Nack false", isAck(7)) })
 		}},
 	{"13.4", "the-target-is-pinged-afresh", wire, inIndirect,
 		"A helper pings the target with a SeqNo and a SourceNode of its own.", func(t *trial) {
@@ -234,13 +327,15 @@ var helperChecks = []check{
 			}
 		}},
 	{"13.4", "silence-is-a-nack", wire, inIndirect,
-		"If the target is silent, a helper answers an indirect ping that has Nack by a nack with its SeqNo.", func(t *trial) {
+		"If the target is silent, a helper answers an indirect ping that has Nack by a nack with its SeqNo, at the address in its source fields.", func(t *trial) {
 			a, p, target := t.relayCluster()
 			target.setSilent(true, true)
 			p.send(a, message(typeIndirectPing, p.indirect(4243, target, true)))
 			m := p.await("a nack", isKind(typeNack))
 			t.hasFields(m.body, nack{4243})
 			p.never("no ack", isAck(4243))
+			p.sendFromOtherPort(a, message(typeIndirectPing, p.indirect(4244, target, true)))
+			p.await("the nack for a request from another port", isNack(4244))
 		}},
 	{"13.4", "no-nack-unless-requested", wire, inIndirect,
 		"A helper sends no nack for an indirect ping that has Nack false.", func(t *trial) {
@@ -272,6 +367,72 @@ var helperChecks = []check{
 			m.Node = "unknown"
 			p.send(a, message(typeIndirectPing, m))
 			p.await("a nack", isKind(typeNack))
+		}},
+	{"13.4", "suspects-are-pinged-for-others", wire, inIndirect,
+		"A helper pings the target and passes its ack on, even if it has the target or the requester as suspect or dead.", func(t *trial) {
+			a, p := t.cluster()
+			for i, state := range []int{stateSuspect, stateDead} {
+				x := t.peer(stateNames[state])
+				x.setSilent(true, true)
+				p.addInState(a, state, x.alive(1))
+				x.setSilent(false, true) // it acks, but does not refute
+				p.pingIndirectly(a, p.indirect(uint32(100*i), x, true))
+				x.pingIndirectly(a, x.indirect(4242, p, true))
+			}
+		}},
+	{"13.4", "requests-run-concurrently", wire, inIndirect,
+		"A helper keeps concurrent indirect pings apart, also those with one SeqNo or one target, and with the wan profile waits more than a second for the target.", func(t *trial) {
+			a, p := t.cluster(wanProfile)
+			q, slow, lost := t.peer("p2"), t.peer("slow"), p.silentMember("lost", 1)
+			p.addInState(a, stateAlive, q.alive(1), slow.alive(1), lost)
+			slow.setSilent(true, true)
+			slow.follow(script{onMessage: func(m received) {
+				if m.kind != typePing {
+					return
+				}
+				reply := message(typeAck, ack{SeqNo: decodeAs[ping](m.body).SeqNo})
+				time.AfterFunc(time.Second, func() { slow.sendTo(a.udpAddr(), reply) })
+			}})
+			t.timed(func() {
+				start := time.Now()
+				for _, r := range []struct {
+					from    *peer
+					request indirectPing
+				}{{p, p.indirect(7, slow, true)}, {q, q.indirectTo(7, lost)}, {q, q.indirect(8, slow, true)}, {p, p.indirectTo(8, lost)}} {
+					r.from.send(a, message(typeIndirectPing, r.request))
+				}
+				p.awaitAck(7)
+				q.awaitAck(8)
+				for _, m := range []received{q.await("a nack", isNack(7)), p.await("a nack", isNack(8))} {
+					took := m.at.Sub(start)
+					t.expect(took > 1500*time.Millisecond && took < 5*time.Second, "a nack after 1.6 to 3 s", took)
+				}
+				q.never("no ack for the silent target", isAck(7))
+				p.never("no ack for the silent target", isAck(8))
+			})
+		}},
+	{"13.4", "ended-requests-do-not-count", wire, inIndirect,
+		"A helper still serves an indirect ping after 600 that were acked or have timed out, and its pings for them have different numbers.", func(t *trial) {
+			a, p, target := t.relayCluster()
+			lost := p.silentMember("lost", 1)
+			p.addInState(a, stateAlive, lost)
+			for batch := range uint32(20) {
+				var requests [][]byte
+				for i := range uint32(15) {
+					unanswered := p.indirectTo(1000+15*batch+i, lost)
+					unanswered.Nack = i%2 == 0
+					requests = append(requests, message(typeIndirectPing, unanswered), message(typeIndirectPing, p.indirect(2000+15*batch+i, target, true)))
+				}
+				p.sendAll(a, requests...)
+			}
+			p.letRun(a, time.Second)
+			p.pingIndirectly(a, p.indirect(4242, target, true))
+			names := map[uint32]string{}
+			for _, m := range slices.Concat(p.matching(0, isPingFor("lost")), target.matching(0, isKind(typePing))) {
+				q := decodeAs[ping](m.body)
+				t.expect(cmp.Or(names[q.SeqNo], q.Node) == q.Node, "different numbers in the pings for different members", m)
+				names[q.SeqNo] = q.Node
+			}
 		}},
 }
 
@@ -305,12 +466,16 @@ var disseminationChecks = []check{
 			t.expect(took < replyTimeout/2, "gossip within a few intervals", took)
 		}},
 	{"14.1", "the-dead-are-gossiped-to", wire, inGossip,
-		"A member that has just been marked dead still receives gossip.", func(t *trial) {
+		"A member that is suspect, or was marked dead up to 9 s ago, still receives gossip with the local profile.", func(t *trial) {
 			a, p := t.cluster()
+			p.letPass(a, time.Now().Add(6*time.Second)) // the time counts from the death, not from the start
 			p.setSilent(true, true)
-			p.await("its own death", p.isAccused(typeDead))
-			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "deploy"}))
-			p.await("a later event", isSerf(serfUserEvent))
+			t.timed(func() {
+				p.await("a suspect message about itself", p.isAccused(typeSuspect))
+				p.awaitNewEvent(a, p)
+				p.letPass(a, p.await("its own death", p.isAccused(typeDead)).at.Add(9*time.Second))
+				p.awaitNewEvent(a, p)
+			})
 		}},
 	{"10.3", "acks-carry-broadcasts", dropIn, inGossip,
 		"Queued broadcasts are added to the packets of pings and acks.", func(t *trial) {
@@ -324,11 +489,12 @@ var disseminationChecks = []check{
 			})
 		}},
 	{"16.4", "leaving-says-dead-from-self", wire, inLeaving,
-		"An agent that leaves after SIGINT gossips a dead message with its own name as Node and From.", func(t *trial) {
+		"An agent that leaves after SIGINT gossips a dead message with its current incarnation, and its own name as Node and From.", func(t *trial) {
 			a, p := t.cluster()
+			t.prepare("the agent refutes a suspicion", func() { p.expectRefutation(a, typeSuspect, 6, 7) })
 			p.interrupt(a)
 			m := p.await("dead about the agent", isAbout(typeDead, a.Node))
-			t.hasFields(m.body, failureReport{1, a.Node, a.Node})
+			t.hasFields(m.body, failureReport{7, a.Node, a.Node})
 		}},
 	{"16.3", "join-takes-a-name-in-front", dropIn, inJoinAddresses,
 		"The command serf join accepts an address of the form NAME/HOST:PORT.", func(t *trial) {

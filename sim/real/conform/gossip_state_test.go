@@ -3,6 +3,8 @@
 package conform
 
 import (
+	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -36,6 +38,13 @@ func (p *peer) liveMember(name string, incarnation uint32) alive {
 	m := p.alive(incarnation)
 	m.Node = name
 	return m
+}
+
+// stopAckingOthers makes the members of liveMember silent.
+func (p *peer) stopAckingOthers() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.anyName, p.deaf = false, true // a ping over a stream gets an ack for any name
 }
 
 // isAliveAt matches alive messages about a member that have an incarnation.
@@ -155,33 +164,41 @@ var stateChecks = []check{
 			t.containsNot("log", a.stdout.String(), "EventMemberUpdate: x")
 		}},
 	{"12.2", "another-address-is-a-conflict", wire, inStates,
-		"An alive message with another address does not change the address of an alive member, and is not gossiped on.", func(t *trial) {
+		"An alive message or entry with another address or port does not change the address of an alive or suspect member, and is not gossiped on.", func(t *trial) {
 			a, p := t.cluster(wanProfile)
-			x := p.silentMember("x", 3)
-			p.send(a, message(typeAlive, x))
-			a.awaitStatus("x", "alive")
-			y := p.silentMember("x", 9)
-			p.send(a, message(typeAlive, y))
-			p.addMember(a, "later", tags(nil))
-			m, _ := a.member("x")
-			t.equal("address of x", m.Addr, x.Addr)
-			p.await("alive about the later member", isAbout(typeAlive, "later"))
-			p.never("no gossip of the other address", isAliveAt("x", 9))
+			for _, state := range []int{stateAlive, stateSuspect} {
+				x := p.silentMember(stateNames[state], 3)
+				p.addInState(a, state, x)
+				otherHost, otherPort := p.silentMember(x.Node, 9), x
+				otherPort.Incarnation, otherPort.Port = 9, 7947
+				p.send(a, message(typeAlive, otherHost), message(typeAlive, otherPort))
+				p.pushPull(a, false, nil, otherHost.entry(stateAlive))
+				p.addMember(a, "after-"+x.Node, tags(nil))
+				p.await("alive about the later member", isAbout(typeAlive, "after-"+x.Node))
+				n, _ := a.table().node(x.Node)
+				t.equal("entry of "+x.Node, n.alive(), x)
+				p.never("no gossip of the other address", isAliveAt(x.Node, 9))
+			}
 		}},
 	{"12.2", "a-left-node-may-move", wire, inStates,
-		"A member that has left can return at another address, even with a lower incarnation.", func(t *trial) {
+		"A member that has left can return at another address, even with a lower incarnation, and is then probed there and has that address in votes.", func(t *trial) {
 			a, p := t.cluster()
 			x := p.silentMember("x", 3)
 			p.send(a, message(typeAlive, x))
 			a.awaitStatus("x", "alive")
 			p.send(a, message(typeDead, failureReport{3, "x", "x"}))
 			p.awaitEntry(a, "x", "has left", func(n nodeState) bool { return n.State == stateLeft })
-			y := p.silentMember("x", 1)
+			y := p.silentMember("moved", 1)
+			y.Node = "x"
 			p.send(a, message(typeAlive, y))
 			t.eventually("the new address", func() (any, bool) {
 				m, _ := a.member("x")
 				return m.Addr, string(m.Addr) == string(y.Addr) && m.Status == "alive"
 			})
+			n, _ := p.entry(a, "x")
+			t.equal("incarnation of x", n.Incarnation, uint32(1))
+			t.equal("address in a vote", net.IP(p.askVote(a, 5, "x").Addr).String(), net.IP(y.Addr).String())
+			p.await("a ping for x at its new address", func(m received) bool { return isPingFor("x")(m) && m.to == "moved" })
 		}},
 	{"12.2", "versions-that-make-no-sense-are-refused", hardening, inMessages,
 		"An alive message whose lowest version is 0, or above its highest, is ignored.", func(t *trial) {
@@ -196,7 +213,7 @@ var stateChecks = []check{
 			t.equal("members", len(a.members()), 3)
 		}},
 	{"12.2", "own-alive-with-equal-incarnation-is-silent", wire, inStates,
-		"An alive message that describes the agent correctly does not change its incarnation.", func(t *trial) {
+		"An alive message that describes the agent correctly, or has an older incarnation, does not change its incarnation.", func(t *trial) {
 			a, p := t.cluster()
 			n, _ := p.entry(a, a.Node)
 			p.send(a, message(typeAlive, n.alive()))
@@ -205,6 +222,14 @@ var stateChecks = []check{
 			a.awaitStatus("y", "alive")
 			after, _ := p.entry(a, a.Node)
 			t.equal("own incarnation", after.Incarnation, n.Incarnation)
+			t.prepare("the agent refutes a suspicion", func() { p.expectRefutation(a, typeSuspect, 1, 2) })
+			older, own := n.alive(), n.alive()
+			older.Meta, own.Incarnation = tags(map[string]string{"not": "mine"}), 2
+			p.send(a, message(typeAlive, older), message(typeAlive, own))
+			p.pushPull(a, false, nil, own.entry(stateAlive))
+			p.addMember(a, "z", tags(nil))
+			after, _ = p.entry(a, a.Node)
+			t.equal("own entry", after, own.entry(stateAlive))
 		}},
 	{"12.2", "own-alive-with-other-metadata-is-refuted", wire, inStates,
 		"The agent refutes an alive message about itself that has its incarnation but other tags.", func(t *trial) {
@@ -232,12 +257,15 @@ var stateChecks = []check{
 			t.equal("port", m.Port, uint16(7946))
 		}},
 	{"11.6", "merge-takes-alive", wire, inJoins,
-		"A new alive member in a push/pull is added, also if Join is false.", func(t *trial) {
+		"A new alive member in a push/pull is added and gossiped on, also if Join is false, and members that the push/pull lacks stay.", func(t *trial) {
 			a, p := t.cluster()
-			x := p.self(4)
-			x.Name, x.Addr = "x", netIP(freeAddress(t))
-			p.pushPull(a, false, nil, p.self(1), x)
-			a.awaitStatus("x", "alive")
+			for _, join := range []bool{false, true} {
+				y := p.liveMember(fmt.Sprint("y-", join), 1)
+				p.pushPull(a, join, nil, y.entry(stateAlive))
+				p.await("alive about "+y.Node, isAbout(typeAlive, y.Node))
+				m, _ := a.member(p.name)
+				t.equal("status of p1", m.Status, "alive")
+			}
 		}},
 	{"11.6", "merge-updates-known-members", wire, inPushPull,
 		"An alive entry of a push/pull with a newer incarnation replaces the tags of a member.", func(t *trial) {
@@ -274,14 +302,17 @@ var stateChecks = []check{
 			p.awaitEntry(a, "x", "has left", func(n nodeState) bool { return n.State == stateLeft })
 		}},
 	{"11.6", "merge-adds-no-departed-member", wire, inPushPull,
-		"An unknown member that a push/pull lists as dead or left does not become alive.", func(t *trial) {
-			a, p := t.cluster()
-			p.pushPull(a, false, nil, p.silentMember("dead", 1).entry(stateDead), p.silentMember("left", 1).entry(stateLeft),
-				p.silentMember("x", 1).entry(stateAlive))
-			a.awaitStatus("x", "alive")
-			for _, name := range []string{"dead", "left"} {
-				m, _ := a.member(name)
-				t.expect(m.Status != "alive", "no alive member named "+name, m)
+		"An unknown member that a push/pull lists as dead or left does not become alive, also if Join is true.", func(t *trial) {
+			a, p := t.cluster(wanProfile)
+			for _, join := range []bool{false, true} {
+				name := fmt.Sprint("x-", join)
+				p.pushPull(a, join, nil, p.silentMember("dead", 1).entry(stateDead), p.silentMember("left", 1).entry(stateLeft),
+					p.silentMember(name, 1).entry(stateAlive))
+				a.awaitStatus(name, "alive")
+				for _, name := range []string{"dead", "left"} {
+					m, _ := a.member(name)
+					t.expect(m.Status != "alive", "no alive member named "+name, m)
+				}
 			}
 		}},
 	{"11.6", "merge-of-own-failure-is-refuted", wire, inPushPull,

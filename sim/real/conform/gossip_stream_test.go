@@ -3,6 +3,9 @@
 package conform
 
 import (
+	"bytes"
+	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -106,7 +109,7 @@ var streamChecks = []check{
 			t.equal("bytes of the reply", r.body, pushPull(true, s.user, s.nodes...)[1:])
 		}},
 	{"11.5", "reply-lists-the-responder", wire, inJoins,
-		"The reply to a join lists the agent itself as alive, with its address and port.", func(t *trial) {
+		"The reply to a join lists the agent itself as alive, with its address and port, and also has its departed members and its events.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
 			s := p.pushPull(a, true, nil, p.self(1))
 			n, ok := s.node(a.Node)
@@ -114,6 +117,13 @@ var streamChecks = []check{
 			t.equal("state", n.State, stateAlive)
 			t.equal("port", n.Port, uint16(7946))
 			t.expect(strings.HasSuffix(string(n.Addr), string(netIP(a.ip))), "the agent's address", n.Addr)
+			p.addDeparted(a)
+			p.send(a, event(5, "earlier", nil))
+			a.awaitStored("earlier")
+			s = t.peer("p2").pushPull(a, true, nil)
+			n, _ = s.node("left1")
+			t.timed(func() { t.equal("state of a member that has left", n.State, stateLeft) })
+			t.expect(bytes.Contains(s.user, []byte("earlier")), "a user state with the event", s)
 		}},
 	{"12.7", "first-incarnation-is-1", wire, inJoins,
 		"A new agent lists itself with incarnation 1.", func(t *trial) {
@@ -234,11 +244,54 @@ var streamChecks = []check{
 			t.expect(ok, "an entry of the agent", s.nodes)
 			a.awaitStatus(p.name, "alive")
 		}},
+	{"11.4", "restarted-joiner-refutes-its-past", wire, inPushPull,
+		"If the reply to its join lists the agent as left, as after a restart, it refutes that with a newer incarnation and a newer join intent.", func(t *trial) {
+			p := t.peer("p1")
+			// The form of its address is the agent's choice, so the reply takes it from the request.
+			past := serfState(serfStateFields{LTime: 41, StatusLTimes: map[string]uint64{"n1": 40}, LeftMembers: []string{"n1"}})
+			p.follow(script{onStream: func(r streamRequest, conn net.Conn) bool {
+				s, _ := parseState(r.body) // a ping has no members
+				own, isListed := s.node("n1")
+				if !isListed || !s.header.Join {
+					return false
+				}
+				own.Incarnation, own.State = 7, stateLeft
+				_ = p.write(conn, "n1", pushPull(true, past, own, p.self(1))) // the agent may have hung up
+				return true
+			}})
+			a := t.agent(longStreamTimeout, "-join="+p.ip+":7946")
+			p.await("alive about n1 with incarnation 8", isAliveAt(a.Node, 8))
+			p.await("a join intent of n1 after the time 41", serfIs(serfJoin, func(i joinIntent) bool { return i.Node == a.Node && i.LTime > 41 }))
+		}},
+	{"11.5", "large-tables-are-complete", wire, inJoins,
+		"After a push/pull with 5,000 members, the agent's reply lists each of them, in its table and in StatusLTimes.", func(t *trial) {
+			a, p := t.cluster(longStreamTimeout)
+			t.timed(func() { p.addCrowd(a, 4998) })
+			t.eventually("5000 members in the table and in StatusLTimes", func() (any, bool) {
+				s, names := a.table(), map[string]bool{}
+				for _, n := range s.nodes {
+					names[n.Name] = true
+				}
+				times := len(a.userState().StatusLTimes)
+				return plain(fmt.Sprint(len(names), " and ", times)), len(names) == 5000 && times == 5000
+			})
+		}},
 	{"11.4", "joiner-reads-a-compressed-reply", wire, inJoins,
 		"An agent with -join adds the members of a compressed reply.", func(t *trial) {
 			p := t.peer("p1")
 			p.answerWith(compress(pushPull(true, serfState(serfStateFields{}), p.self(1))))
 			t.agent(longStreamTimeout, "-join="+p.ip+":7946").awaitStatus(p.name, "alive")
+		}},
+	{"11.4", "joiner-waits-for-the-reply", wire, inStreamLimits,
+		"With the wan profile, an agent with -join still merges a reply that comes after 6 s.", func(t *trial) {
+			p := t.peer("p1")
+			p.follow(script{onStream: func(r streamRequest, _ net.Conn) bool {
+				if isPushPull(true)(r) {
+					time.Sleep(6 * time.Second)
+				}
+				return false
+			}})
+			t.timed(func() { t.agent(wanProfile, "-join="+p.ip+":7946").awaitStatus(p.name, "alive") })
 		}},
 	{"11.4", "error-reply-is-a-remote-error", dropIn, inStreams,
 		`If a peer answers with an error message, serf join exits with 1 and prints "remote error" and its text.`, func(t *trial) {
@@ -256,13 +309,16 @@ var streamChecks = []check{
 			t.equal("status of join", a.cli("join", p.ip).status, 1)
 		}},
 	{"15", "push-pull-repeats", wire, inPushPull,
-		"Within three push/pull intervals, the agent starts a push/pull with Join false, and merges the reply.", func(t *trial) {
+		"Within three push/pull intervals, the agent starts a push/pull with Join false, its table and its user state, and merges both parts of the reply.", func(t *trial) {
 			a, p := t.cluster()
+			p.send(a, event(5, "known", nil))
+			a.awaitStored("known")
 			x := p.silentMember("x", 1).entry(stateAlive)
+			missed := serfStateFields{EventLTime: 8, Events: []*eventSlot{{7, []slotEvent{{"missed", nil}}}}}
 			p.mu.Lock()
 			p.answer = func(r streamRequest) []byte {
 				if isPushPull(false)(r) {
-					return pushPull(false, serfState(serfStateFields{}), p.self(1), x)
+					return pushPull(false, serfState(missed), p.self(1), x)
 				}
 				return p.usualAnswer(r)
 			}
@@ -275,6 +331,25 @@ var streamChecks = []check{
 			t.eventuallyIn(2*15*time.Second+replyTimeout, "the agent adds x from the reply", func() (any, bool) {
 				_, listed := a.member("x")
 				return plain("no such member"), listed
+			})
+			a.awaitStored("missed")
+			t.eventuallyIn(2*15*time.Second, "a request with both members and the known event", func() (any, bool) {
+				return plain(noMatch), slices.ContainsFunc(p.streamsSince(0), func(r streamRequest) bool {
+					s, _ := parseState(r.body) // a ping has no members
+					return isPushPull(false)(r) && len(s.nodes) >= 2 && bytes.Contains(s.user, []byte("known"))
+				})
+			})
+		}},
+	{"15", "push-pulls-go-to-random-members", wire, inPushPull,
+		"Among 30 members, the agent does not start each periodic push/pull with the same one.", func(t *trial) {
+			a := t.agent()
+			peers := t.peers(30)
+			t.addPeers(a, peers)
+			t.timed(func() { // three random choices can be equal
+				t.eventuallyIn(5*15*time.Second, "push/pulls with Join false for two members", func() (any, bool) {
+					n := countContacted(peers, nil, isPushPull(false))
+					return n, n >= 2
+				})
 			})
 		}},
 	{"11.2", "two-compression-layers-are-refused", hardening, inStreams,

@@ -15,13 +15,13 @@ const (
 	wanProfile = "-profile=wan"
 )
 
-// timeSuspicion makes the agent suspect a new silent member, with all confirmations. It returns the
-// time until the agent gossips that the member is dead.
-func (p *peer) timeSuspicion(a *agentProc) time.Duration {
+// timeSuspicion makes the agent suspect a new silent member, with a number of confirmations. It
+// returns the time until the agent gossips that the member is dead.
+func (p *peer) timeSuspicion(a *agentProc, confirmations int) time.Duration {
 	p.addMember(a, "x", tags(nil))
 	start, mark := time.Now(), p.mark()
-	for _, from := range []string{"first", "second", "third"} {
-		p.send(a, message(typeSuspect, failureReport{1, "x", from}))
+	for i := range 1 + confirmations {
+		p.send(a, message(typeSuspect, failureReport{1, "x", fmt.Sprint("m", i)}))
 	}
 	p.t.eventuallyIn(2*replyTimeout, "a dead message about x", func() (any, bool) {
 		return plain("none"), slices.ContainsFunc(p.since(mark), isAbout(typeDead, "x"))
@@ -39,20 +39,42 @@ func (p *peer) addCrowd(a *agentProc, n int) {
 	a.awaitStatus(nodes[n-1].Name, "alive")
 }
 
+// peers opens n peers, each on an address of its own.
+func (t *trial) peers(n int) (peers []*peer) {
+	for i := range n {
+		peers = append(peers, t.peer(fmt.Sprint("x", i)))
+	}
+	return peers
+}
+
+// addPeers makes peers members by one push/pull.
+func (t *trial) addPeers(a *agentProc, peers []*peer) {
+	var entries []nodeState
+	for _, x := range peers {
+		entries = append(entries, x.self(1))
+	}
+	t.prepare(fmt.Sprint(len(peers), " members join"), func() {
+		peers[0].pushPull(a, true, nil, entries...)
+		a.awaitStatus(peers[len(peers)-1].name, "alive")
+	})
+}
+
 var timingChecks = []check{
 	{"13.5", "suspicion-grows-with-the-cluster", wire, inSuspicion,
 		"The minimum time of a suspicion grows with log10 of the cluster size: with the local profile and 1,000 members, it is 9 s.", func(t *trial) {
 			a, p := t.cluster()
 			p.addCrowd(a, 997)
-			took := p.timeSuspicion(a)
+			took := p.timeSuspicion(a, 5) // four more than count
 			t.expect(took > 8700*time.Millisecond, "at least 9 s of suspicion", took)
 		}},
 	{"20", "lan-suspicion-multiplier", wire, inProfiles,
-		"The lan profile has the suspicion multiplier 4: among 100 members, a suspicion lasts at least 8 s.", func(t *trial) {
+		"The lan profile has the suspicion multiplier 4: among 100 members, a suspicion with two confirmations lasts 8 s.", func(t *trial) {
 			a, p := t.cluster(lanProfile)
 			p.addCrowd(a, 97)
-			took := p.timeSuspicion(a)
+			took := p.timeSuspicion(a, 2)
 			t.expect(took > 7700*time.Millisecond, "at least 8 s of suspicion", took)
+			// An agent may still check the suspect for four probe intervals.
+			t.timed(func() { t.expect(took < 15*time.Second, "little more than 8 s of suspicion", took) })
 		}},
 	{"20", "lan-retransmit-multiplier", wire, inProfiles,
 		"The lan profile has the retransmit multiplier 4: among fewer than ten members, a broadcast is sent four times.", func(t *trial) {

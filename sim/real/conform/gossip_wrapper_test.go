@@ -4,9 +4,9 @@ package conform
 
 import (
 	"bytes"
-	"crypto/rand"
-	"slices"
+	"fmt"
 	"strings"
+	"time"
 )
 
 var wrapperChecks = []check{
@@ -29,11 +29,7 @@ var wrapperChecks = []check{
 		"A message is decompressed correctly if its LZW codes grow to 12 bits and the table is cleared.", func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")
 			// Random bytes do not compress, so the dictionary fills several times.
-			filler := make([]byte, 30000)
-			for i, x := 0, uint32(1); i < len(filler); i++ {
-				x = x*1664525 + 1013904223
-				filler[i] = byte(x >> 24)
-			}
+			filler := noise(30000)
 			// No valid packet is that long. The keys are sorted, so SeqNo follows the filler.
 			r := p.request(a, compress(message(typePing, fields{"Filler": filler, "Node": a.Node, "SeqNo": 7})))
 			t.expect(r.kind == typeAck && decodeAs[ack](r.body).SeqNo == 7, "an ack with sequence number 7", r)
@@ -186,28 +182,38 @@ var wrapperChecks = []check{
 			p.expectClose(a, labelled("blue", message(typePing, ping{SeqNo: 1, Node: a.Node})))
 		}},
 	{"10.3", "gossip-stays-in-the-packet-budget", wire, inPackets,
-		"However much gossip is queued, a packet has at most 1,400 bytes and a checksum.", func(t *trial) {
-			a, p := t.agent(), t.peer("p1")
-			p.join(a)
-			var events [][]byte
-			for i := range 12 {
-				payload := make([]byte, 300)
-				rand.Read(payload) // never fails; random bytes do not compress
-				events = append(events, user(serfUserEvent, userEvent{LTime: uint64(1 + i), Name: string(rune('a' + i)), Payload: payload}))
-			}
-			for packet := range slices.Chunk(events, 4) {
-				p.send(a, packet...)
-			}
-			seen := map[string]bool{}
-			t.eventually("all twelve events", func() (any, bool) {
-				for _, m := range p.since(0) {
-					if isSerf(serfUserEvent)(m) {
-						seen[decodeAs[userEvent](m.body[1:]).Name] = true
+		"However much gossip is queued, a packet has at most 1,400 bytes and a checksum, with its compound, its encryption and any ack, and before compression.", func(t *trial) {
+			for _, cluster := range []func() (*agentProc, *peer){func() (*agentProc, *peer) { return t.cluster() }, t.encryptedCluster} {
+				a, p := cluster()
+				// Small messages of many lengths fill packets to the last bytes. Members and events
+				// may have queues of their own.
+				var messages [][]byte
+				for i := range 240 {
+					messages = append(messages, event(uint64(1+i), "e", noise(either(i%20 == 0, 300, i%23))))
+					if i%8 == 0 {
+						messages = append(messages, message(typeAlive, p.liveMember(fmt.Sprint("m", i), 1)))
 					}
-					t.expect(len(m.packet) <= 1405, "a packet of at most 1405 bytes", len(m.packet))
 				}
-				return sortedKeys(seen), len(seen) == 12
-			})
+				p.sendAll(a, messages...)
+				p.await("a user event", isSerf(serfUserEvent))
+				p.letRun(a, 3*time.Second)
+				p.expectPacketsInBudget()
+			}
+		}},
+	{"10.3", "full-packets-are-read", wire, inPackets,
+		"The agent reads a packet of 1,400 bytes to its end: a ping there gets an ack, also with compression and with encryption.", func(t *trial) {
+			full := func(size int, last []byte) []byte {
+				return padded(size, func(padding []byte) []byte { return compound(message(typeNack, fields{"Filler": padding}), last) })
+			}
+			a, p := t.sharedAgent(), t.peer("p1")
+			p.raw(a, full(packetBytesMax, p.ping(a, 1)))
+			p.awaitAck(1)
+			filler := message(typeNack, fields{"Filler": make([]byte, 1300)})
+			p.raw(a, compress(compound(filler, p.ping(a, 2))))
+			p.awaitAck(2)
+			a, p = t.encrypted(key1)
+			p.send(a, full(packetBytesMax-encryptionBytes, p.ping(a, 3)))
+			p.awaitAck(3)
 		}},
 	{"6", "inflated-bomb-does-no-harm", hardening, inCompression,
 		"After a packet that decompresses to 8 MiB, the agent still answers pings.", func(t *trial) {
@@ -215,4 +221,28 @@ var wrapperChecks = []check{
 			p.raw(a, compress(bytes.Repeat([]byte{typeUser}, 8<<20)))
 			p.fence(a, 1)
 		}},
+}
+
+const (
+	packetBytesMax  = 1400
+	checksumBytes   = 5
+	encryptionBytes = 29
+)
+
+// expectPacketsInBudget checks the size that each received packet had before compression.
+func (p *peer) expectPacketsInBudget() {
+	for messages := p.since(0); len(messages) > 0; {
+		parts := messages[:messages[0].parts]
+		messages = messages[len(parts):]
+		size := either(p.key != nil, encryptionBytes, 0) + either(len(parts) > 1, 2+2*len(parts), 0)
+		limit := packetBytesMax
+		for _, m := range parts {
+			size += 1 + len(m.body)
+			if m.kind == typePing || m.kind == typeAck {
+				limit = packetBytesMax + 2 // HashiCorp Serf does not count the length of this part
+			}
+		}
+		seen := fmt.Sprintf("%d bytes in %d messages, sent as %d bytes", size, len(parts), len(parts[0].packet))
+		p.t.expect(size <= limit && len(parts[0].packet) <= limit+checksumBytes, "at most 1,400 bytes without the checksum", plain(seen))
+	}
 }

@@ -63,7 +63,7 @@ func TestMain(m *testing.M) {
 		// The report of an earlier run must not outlast this one, even if the binary is missing.
 		return writeJUnit(path, []verdict{failedStart("The run has not ended; see its output.")})
 	})
-	process.Suite{Parallel: activeMax}.Main(func() int {
+	process.Suite{Parallel: runningMax}.Main(func() int {
 		status, err := run(m)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -175,9 +175,9 @@ func (p *peer) serve(conn net.Conn) {
 	}
 	p.mu.Lock()
 	p.streams = append(p.streams, r)
-	deaf, answer := p.deaf, p.answer
+	deaf, answer, onStream := p.deaf, p.answer, p.script.onStream
 	p.mu.Unlock()
-	if deaf {
+	if (onStream != nil && onStream(r, conn)) || deaf {
 		return
 	}
 	reply := p.usualAnswer(r)
@@ -264,8 +264,16 @@ func (p *peer) awaitStream(expected string, accept func(streamRequest) bool) str
 }
 
 // dial opens a stream to the agent.
-func (t *trial) dial(addr string) net.Conn {
-	conn, err := net.DialTimeout("tcp", addr, replyTimeout)
+func (t *trial) dial(addr string) net.Conn { return t.dialFrom("", addr) }
+
+// dialFrom is dial from an IP address, unless that is empty. An agent may limit the streams of one
+// host.
+func (t *trial) dialFrom(ip, addr string) net.Conn {
+	d := net.Dialer{Timeout: replyTimeout}
+	if ip != "" {
+		d.LocalAddr = &net.TCPAddr{IP: net.ParseIP(ip)}
+	}
+	conn, err := d.Dial("tcp", addr)
 	t.must(err, "connect to "+addr)
 	t.cleanup(func() { conn.Close() })
 	t.must(conn.SetDeadline(time.Now().Add(replyTimeout)), "set a deadline")
@@ -275,7 +283,7 @@ func (t *trial) dial(addr string) net.Conn {
 // exchange writes raw bytes on a stream and reads the reply; io.EOF means that the agent closed
 // without one.
 func (p *peer) exchange(a *agentProc, raw []byte) (r streamRequest, err error) {
-	conn := p.t.dial(a.gossip())
+	conn := p.t.dialFrom(p.source, a.gossip())
 	defer conn.Close()
 	if err = p.write(conn, a.Node, raw); err == nil {
 		r, err = p.read(conn)
@@ -374,3 +382,26 @@ func (p *peer) expectCloseAfterEnd(a *agentProc, raw []byte) {
 	b, err := io.ReadAll(conn)
 	p.t.expect(err == nil && len(b) == 0, "the agent closes the stream without a reply", fmt.Sprint(b, err))
 }
+
+// streamMarks returns the number of requests that each peer has received.
+func streamMarks(peers []*peer) map[*peer]int {
+	marks := map[*peer]int{}
+	for _, p := range peers {
+		marks[p] = len(p.streamsSince(0))
+	}
+	return marks
+}
+
+// countContacted returns the number of peers that have received a matching request after their
+// mark. marks can be nil.
+func countContacted(peers []*peer, marks map[*peer]int, accept func(streamRequest) bool) (n int) {
+	for _, p := range peers {
+		if slices.ContainsFunc(p.streamsSince(marks[p]), accept) {
+			n++
+		}
+	}
+	return n
+}
+
+// anyStream also matches the ping with which an agent may begin a push/pull.
+func anyStream(streamRequest) bool { return true }

@@ -5,7 +5,6 @@ package conform
 import (
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -22,6 +21,8 @@ type peer struct {
 	ip   string
 	port uint16
 	long bool // sends its address in 16 bytes
+	// source is the IP address from which it opens streams; by default, the kernel chooses one.
+	source string
 	wrapping
 
 	udp net.PacketConn
@@ -40,6 +41,7 @@ type peer struct {
 	anyName bool                       // acks pings for any name; guarded by mu
 	inParts bool                       // writes streams with writeInParts; guarded by mu
 	answer  func(streamRequest) []byte // replaces the usual answer to a stream; guarded by mu
+	script  script                     // guarded by mu
 }
 
 // peer opens a peer on an unused address.
@@ -105,9 +107,8 @@ func (p *peer) send(a *agentProc, messages ...[]byte) { p.raw(a, p.packet(messag
 
 // raw sends a datagram without wrappers.
 func (p *peer) raw(a *agentProc, datagram []byte) {
-	to := net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.gossip()))
 	p.notePacket(p.name, a.Node, datagram)
-	_, err := p.udp.WriteTo(datagram, to)
+	_, err := p.udp.WriteTo(datagram, a.udpAddr())
 	p.t.must(err, "send a packet")
 }
 
@@ -166,18 +167,31 @@ func (p *peer) readPackets(conn net.PacketConn, member string) {
 			p.invalid++
 		}
 		p.seen = append(p.seen, messages...)
-		silent := p.silent || conn != p.udp
+		silent, onMessage := p.silent, p.script.onMessage
 		p.mu.Unlock()
-		if silent {
+		if conn != p.udp {
 			continue
 		}
 		for _, m := range messages {
+			if onMessage != nil {
+				onMessage(m)
+			}
+			if silent {
+				continue
+			}
 			if reply := p.replyTo(m); reply != nil {
-				packet := p.wrappers().packet(reply)
-				p.notePacket(p.name, p.t.timeline.sender(from), packet)
-				_, _ = p.udp.WriteTo(packet, from) // an error means that the socket is closing
+				p.sendTo(from, reply)
 			}
 		}
+	}
+}
+
+// sendTo sends each message in a packet of its own. Unlike send, it works on any goroutine.
+func (p *peer) sendTo(to net.Addr, messages ...[]byte) {
+	for _, m := range messages {
+		packet := p.wrappers().packet(m)
+		p.notePacket(p.name, p.t.timeline.sender(to), packet)
+		_, _ = p.udp.WriteTo(packet, to) // an error means that the socket is closing
 	}
 }
 
@@ -298,15 +312,50 @@ func (p *peer) letRun(a *agentProc, d time.Duration) {
 	const step = 250 * time.Millisecond
 	for range d / step {
 		time.Sleep(step)
-		p.fence(a, uint32(100000+p.mark()))
+		p.roundTrip(a)
 	}
 }
 
+// letPass waits until a deadline, and then lets the agent handle its timers. Unlike letRun, it takes
+// no longer on a busy machine. The agent gets a ping each second, so that it is not cut off.
+func (p *peer) letPass(a *agentProc, deadline time.Time) {
+	for time.Now().Before(deadline) {
+		time.Sleep(min(time.Second, time.Until(deadline)))
+		p.roundTrip(a)
+	}
+	p.letRun(a, 250*time.Millisecond)
+}
+
+// roundTrip is fence with a sequence number that the check has not used.
+func (p *peer) roundTrip(a *agentProc) {
+	mark := p.mark()
+	seq := uint32(100000 + mark)
+	p.send(a, message(typePing, ping{SeqNo: seq, Node: a.Node})) // a lone agent may join a sender with a name
+	p.awaitSince(mark, fmt.Sprintf("an ack with sequence number %d", seq), isAck(seq))
+}
+
 // never fails the check if a matching message was received.
-func (p *peer) never(expected string, accept func(received) bool) {
-	for _, m := range p.since(0) {
+func (p *peer) never(expected string, accept func(received) bool) { p.neverSince(0, expected, accept) }
+
+// neverSince fails the check if a matching message was received after a mark.
+func (p *peer) neverSince(mark int, expected string, accept func(received) bool) {
+	for _, m := range p.since(mark) {
 		p.t.expect(!accept(m), expected, m)
 	}
+}
+
+// matching returns the matching messages that were received after a mark.
+func (p *peer) matching(mark int, accept func(received) bool) []received {
+	return slices.DeleteFunc(slices.Clone(p.since(mark)), func(m received) bool { return !accept(m) })
+}
+
+func isNack(seq uint32) func(received) bool {
+	return func(m received) bool { return m.kind == typeNack && decodeAs[nack](m.body).SeqNo == seq }
+}
+
+// isPingFor matches the pings that name a member.
+func isPingFor(name string) func(received) bool {
+	return func(m received) bool { return m.kind == typePing && decodeAs[ping](m.body).Node == name }
 }
 
 func isAck(seq uint32) func(received) bool {

@@ -86,9 +86,47 @@ var exchangeChecks = []check{
 			p.sendLeaveIntent(a, "x", 10)
 			p.pushPull(a, false, serfState(serfStateFields{LTime: 20, StatusLTimes: map[string]uint64{"x": 15}}), p.self(1))
 			a.awaitIntent("x", 15)
-			p.send(a, message(typeDead, failureReport{1, "x", p.name}))
-			a.awaitStatus("x", "failed")
-			a.awaitNotLeft("x")
+			p.expectFailure(a, "x", 1)
+		}},
+	{"8.2", "older-states-change-nothing", wire, inUserState,
+		"Older times in StatusLTimes and LeftMembers do not undo later intents, and their unknown names do not become members.", func(t *trial) {
+			a, p := t.cluster()
+			p.addFailed(a, "failed")
+			p.addFailed(a, "left")
+			p.expectGossip(a, user(serfJoin, joinIntent{20, "failed"}), user(serfLeave, leaveIntent{LTime: 20, Node: "left"}), user(serfJoin, joinIntent{20, p.name}))
+			s := serfStateFields{
+				QueryLTime:   9,
+				StatusLTimes: map[string]uint64{"failed": 19, "left": 10, p.name: 0, "unknown": 5, "unknown-left": 5},
+				LeftMembers:  []string{"failed", "unknown-left"},
+			}
+			p.pushPull(a, false, serfState(s), p.self(1))
+			a.awaitLTime("query_time", 9)
+			p.letRun(a, 500*time.Millisecond)
+			got := a.userState()
+			delete(got.StatusLTimes, a.Node)
+			t.equal("StatusLTimes", got.StatusLTimes, map[string]uint64{"failed": 20, "left": 20, p.name: 20})
+			t.equal("LeftMembers", got.LeftMembers, []string{"left"})
+		}},
+	{"8.2", "every-missed-event-is-merged", wire, inUserState,
+		"The agent stores each event of a user state: several in one slot, those after empty slots, those behind its clock, those of a time that it knows, and also if a member sends Join true.", func(t *trial) {
+			a, p := t.cluster()
+			p.send(a, event(1100, "known", nil))
+			a.awaitStored("known")
+			s := serfStateFields{EventLTime: 1101, Events: make([]*eventSlot, 512)}
+			want := [][]byte{event(1100, "known", nil)}
+			for ltime := uint64(590); ltime <= 1100; ltime += 3 {
+				slot := &eventSlot{ltime, []slotEvent{{"a", []byte("1")}, {"a", []byte("2")}, {"b", noise(450)}}}
+				s.Events[ltime%512] = slot
+				for _, e := range slot.Events {
+					want = append(want, event(ltime, e.Name, e.Payload))
+				}
+			}
+			t.timed(func() { p.pushPull(a, false, serfState(s), p.self(1)) })
+			a.awaitAllStored(want...)
+			// A reconnect after a partition has Join true.
+			s = serfStateFields{EventLTime: 1101, Events: []*eventSlot{{1099, []slotEvent{{"rejoined", nil}}}}}
+			p.pushPull(a, true, serfState(s), p.self(1))
+			a.awaitStored("rejoined")
 		}},
 	{"8.2", "what-is-learned-is-not-gossiped", wire, inUserState,
 		"An event from the user state of a peer is stored, even with unknown keys, but not gossiped.", func(t *trial) {
@@ -181,12 +219,16 @@ var eventChecks = []check{
 			t.equal("error for 482 bytes", c.call("event", fields{"Name": "x", "Payload": make([]byte, 482)}), "encoded user event exceeds configured limit of 512 bytes after encoding")
 		}},
 	{"9.2", "events-are-passed-on-unchanged", wire, inSerfMessages,
-		"A new user event is gossiped on byte for byte, even with an unknown key.", func(t *trial) {
+		"A new user event is gossiped on byte for byte, even with an unknown key, with 512 bytes, or with a name that is empty or not UTF-8.", func(t *trial) {
 			a, p := t.cluster()
-			event := append(user(serfUserEvent, fields{"CC": false, "LTime": 5, "Name": "x", "Payload": nil, "Unknown": 1}), "tail"...)
-			p.send(a, event)
+			sent := append(user(serfUserEvent, fields{"CC": false, "LTime": 5, "Name": "x", "Payload": nil, "Unknown": 1}), "tail"...)
+			p.send(a, sent)
 			m := p.await("the event", isSerf(serfUserEvent))
-			t.equal("bytes", m.body, event[1:])
+			t.equal("bytes", m.body, sent[1:])
+			largest := padded(1+512, func(padding []byte) []byte { return event(6, "x", padding) })
+			unusual := [][]byte{largest, event(7, "", []byte("x")), event(8, "\xff\x00", nil)}
+			p.expectGossip(a, unusual...)
+			a.awaitAllStored(unusual...)
 		}},
 	{"9.2", "events-are-stored-once", wire, inUserEvents,
 		"A repeated user event is neither gossiped nor stored again, but one with a different time, name or payload is new.", func(t *trial) {
@@ -206,6 +248,26 @@ var eventChecks = []check{
 			both := compound(event, user(serfUserEvent, userEvent{LTime: 5, Name: "other", Payload: []byte("x")}))
 			p.expectGossipToEnd(a, "two events of one time", both, isSerf(serfUserEvent))
 		}},
+	{"9.2", "similar-events-are-all-new", wire, inUserEvents,
+		"Each of many events with one time or one name is gossiped and stored once, even with CC, and however little the names and payloads differ.", func(t *trial) {
+			a, p := t.cluster()
+			long := noise(300)
+			events := [][]byte{
+				event(5, "ab", []byte("c")), event(5, "a", []byte("bc")), event(5, "AB", []byte("c")), event(5, "abc", nil),
+				event(5, "long", append(slices.Clip(long), 1)), event(5, "long", append(slices.Clip(long), 2)),
+			}
+			for i := range 100 {
+				events = append(events, event(5, "many", []byte{byte(i)}))
+			}
+			stored := slices.Clone(events)
+			for _, ltime := range []uint64{8, 6, 7} {
+				events = append(events, user(serfUserEvent, userEvent{LTime: ltime, Name: "deploy", CC: true}))
+				stored = append(stored, event(ltime, "deploy", nil))
+			}
+			t.timed(func() { p.expectGossip(a, events...) })
+			a.awaitAllStored(stored...)
+			p.expectNoGossip(a, "repeated events", events...)
+		}},
 	{"9.2", "user-state-repeats-no-event", wire, inUserEvents,
 		"A user event with CC and an empty payload is not stored again if a user state has it without CC, and with nil as its payload.", func(t *trial) {
 			a, p := t.cluster()
@@ -216,13 +278,13 @@ var eventChecks = []check{
 			t.equal("number of stored events", len(a.awaitStored("later")), 2)
 		}},
 	{"9.2", "late-events-are-gossiped", wire, inUserEvents,
-		"A new user event that is about 300 Lamport times behind the clock is gossiped on, and one that is 20,000 behind does not keep circulating.", func(t *trial) {
+		"A new user event with the earliest of the last 512 Lamport times is gossiped on, and one that is 20,000 behind does not keep circulating.", func(t *trial) {
 			a, p := t.cluster()
 			p.send(a, user(serfUserEvent, userEvent{LTime: 20000, Name: "new"}))
 			a.awaitLTime("event_time", 20001)
 			// An agent that stores that many Lamport times gossips the first copy.
 			p.expectGossipToEnd(a, "the ancient event", user(serfUserEvent, userEvent{LTime: 3, Name: "ancient"}), isEvent("ancient"))
-			p.send(a, user(serfUserEvent, userEvent{LTime: 19700, Name: "late"}))
+			p.send(a, user(serfUserEvent, userEvent{LTime: 20000 - 511, Name: "late"}))
 			p.await("the late event", isEvent("late"))
 		}},
 	{"9.2", "duplicates-are-dropped", dropIn, inUserEvents,

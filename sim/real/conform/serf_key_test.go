@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -35,6 +36,15 @@ func (p *peer) expectKeyring(a *agentProc, ltime uint64, keys ...[]byte) {
 	r := p.askKeys(a, ltime, "_serf_list-keys", keyQuery(nil))
 	p.t.equal("Keys", r.Keys, want)
 	p.t.equal("PrimaryKey", r.PrimaryKey, want[0])
+}
+
+// askVote asks the agent which member has a name.
+func (p *peer) askVote(a *agentProc, ltime uint64, name string) vote {
+	q := p.query(ltime, uint32(ltime), "_serf_conflict")
+	q.Payload = []byte(name)
+	r := p.ask(a, q, "a vote", isAnswerOf)
+	p.t.expect(len(r.Payload) > 0 && r.Payload[0] == serfConflict, "Serf message 6 as payload", r.Payload)
+	return decodeAs[vote](r.Payload[1:])
 }
 
 func keyQuery(key []byte) []byte { return message(serfKeyRequest, keyRequest{key}) }
@@ -87,6 +97,38 @@ var keyQueryChecks = []check{
 			p.fence(a, 2)
 			p.never("no ack to a packet with the removed key", isAck(1))
 		}},
+	{"12.1", "keys-rotate", wire, inInternal,
+		"Among eight keys of all lengths, a use or removal affects only the named key, and the agent then sends everything with the new primary key.", func(t *trial) {
+			a, p := t.encryptedCluster()
+			keys, ltime := [][]byte{key1}, uint64(5)
+			change := func(name string, key []byte) {
+				ltime++
+				p.changeKeys(a, ltime, name, key)
+			}
+			for i := range 7 {
+				// Some keys begin with another one.
+				keys = append(keys, testKey(1+i/3, 16+8*(i%3)))
+				change("_serf_install-key", keys[i+1])
+			}
+			p.expectKeyring(a, 100, keys...)
+			p.useKeys(keys...)
+			change("_serf_use-key", keys[5])
+			change("_serf_use-key", keys[5])
+			p.useKeys(slices.Concat(keys[5:], keys[:5])...)
+			change("_serf_install-key", keys[5])
+			change("_serf_remove-key", keys[0])
+			change("_serf_remove-key", keys[2])
+			r := p.askKeys(a, 101, "_serf_list-keys", keyQuery(nil))
+			t.equal("PrimaryKey", r.PrimaryKey, keyText(keys[5]))
+			for i, key := range keys {
+				isKept := i != 0 && i != 2
+				t.equal(fmt.Sprintf("the list has key %d", i), slices.Contains(r.Keys, keyText(key)), isKept)
+				reply, err := p.exchangeInTime(a, wrapping{key: key}.stream(p.ping(a, 1)))
+				t.equal(fmt.Sprintf("a stream with key %d gets an ack", i), err == nil && reply.kind == typeAck, isKept)
+			}
+			a.key = keys[5]
+			t.expectReached(a, p, t.peer("p2", wrapping{key: keys[5]}))
+		}},
 	{"12.1", "use-moves-to-the-front", dropIn, inInternal,
 		"After the RPC command use-key, the agent encrypts with that key.", func(t *trial) {
 			a := t.agent("-keyring-file=" + t.keyringFile(key1, key2))
@@ -100,21 +142,28 @@ var keyQueryChecks = []check{
 		"The response to _serf_use-key has Result false if the key is not installed.", func(t *trial) {
 			a, p := t.encryptedCluster()
 			t.equal("Result", p.askKeys(a, 5, "_serf_use-key", keyQuery(key2)).Result, false)
+			p.expectKeyring(a, 6, key1)
 		}},
 	{"12.1", "remove-of-the-primary", wire, inInternal,
 		"The response to _serf_remove-key has Result false for the primary key.", func(t *trial) {
-			a, p := t.encryptedCluster()
+			a, p := t.agentWithKeyring(key1, key2), t.peer("p1", wrapping{key: key1})
+			p.join(a)
 			t.equal("Result", p.askKeys(a, 5, "_serf_remove-key", keyQuery(key1)).Result, false)
+			p.expectKeyring(a, 6, key1, key2)
 		}},
 	{"12.1", "remove-of-an-absent-key", wire, inInternal,
 		"The response to _serf_remove-key has Result true if the key is not installed.", func(t *trial) {
 			a, p := t.encryptedCluster()
 			t.equal("Result", p.askKeys(a, 5, "_serf_remove-key", keyQuery(key2)).Result, true)
+			p.expectKeyring(a, 6, key1)
 		}},
 	{"12.1", "install-of-a-short-key", wire, inInternal,
-		"The response to _serf_install-key has Result false for a key of 5 bytes.", func(t *trial) {
+		"The response to _serf_install-key has Result false for a key of 5, 20, 33 or 64 bytes.", func(t *trial) {
 			a, p := t.encryptedCluster()
-			t.equal("Result", p.askKeys(a, 5, "_serf_install-key", keyQuery([]byte("short"))).Result, false)
+			for i, length := range []int{5, 20, 33, 64} {
+				t.equal(fmt.Sprint("Result for ", length, " bytes"), p.askKeys(a, uint64(1+i), "_serf_install-key", keyQuery(testKey(0, length))).Result, false)
+			}
+			p.expectKeyring(a, 6, key1)
 		}},
 	{"12.1", "no-keyring", wire, inInternal,
 		"An agent without encryption responds to _serf_install-key with Result false.", func(t *trial) {
@@ -208,17 +257,25 @@ var keyQueryChecks = []check{
 
 var conflictChecks = []check{
 	{"13", "vote-about-a-member", wire, inInternal,
-		"The response to _serf_conflict is Serf message 6 with the named member.", func(t *trial) {
-			a, p := t.cluster()
-			q := p.query(5, 1, "_serf_conflict")
-			q.Payload = []byte("p1")
-			r := p.ask(a, q, "a vote", isAnswerOf)
-			t.expect(len(r.Payload) > 0 && r.Payload[0] == serfConflict, "Serf message 6 as payload", r.Payload)
-			v := decodeAs[vote](r.Payload[1:])
+		"The response to _serf_conflict is Serf message 6 with the named member, as the agent knew it before a conflict, and it also reaches a claimant of that name.", func(t *trial) {
+			a, p := t.cluster(wanProfile)
+			v := p.askVote(a, 5, "p1")
 			t.equal("Addr", net.IP(v.Addr).String(), p.ip)
 			t.equal("tags", len(v.Tags), 0)
 			v.Tags = nil
 			t.equal("vote", v, vote{Name: "p1", Addr: v.Addr, Port: 7946, Status: 1, ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2, DelegateMin: 2, DelegateMax: 5, DelegateCur: 5})
+			x := p.alive(1)
+			x.Node = "x"
+			x.Port, x.Addr, x.Meta = 61946, netIP(freeAddress(t)), tags(map[string]string{"k": "v"})
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			claimant := t.peer("x")
+			claimant.send(a, message(typeAlive, claimant.alive(9)))
+			p.awaitHandled(a, 6, 100)
+			t.timed(func() { // the name of a failed member may be free
+				v = claimant.askVote(a, 8, "x")
+				t.equal("address and tags", fmt.Sprint(net.IP(v.Addr), v.Port, v.Tags), fmt.Sprint(net.IP(x.Addr), x.Port, map[string]string{"k": "v"}))
+			})
 		}},
 	{"13", "vote-about-a-non-member", wire, inInternal,
 		"The response to _serf_conflict for an unknown name is 06 c0.", func(t *trial) {
@@ -239,12 +296,36 @@ var conflictChecks = []check{
 			p.never("no vote", serfIs(serfResponse, func(r response) bool { return r.ID == 1 && isAnswerOf(r) }))
 		}},
 	{"13", "conflict-about-self-asks", wire, inConflicts,
-		"An alive message with the agent's name and another address makes it send _serf_conflict with that name.", func(t *trial) {
-			a, p := t.cluster()
-			x := p.silentMember(a.Node, 9)
-			p.send(a, message(typeAlive, x))
+		"An alive message with the agent's name and another address makes it send _serf_conflict with that name, its own address, the time of its clock and the default timeout.", func(t *trial) {
+			a, p := t.cluster(wanProfile) // see causeConflict
+			own, _ := a.table().node(a.Node)
+			p.awaitHandled(a, 1000, 1)
+			p.send(a, message(typeAlive, p.silentMember(a.Node, 9)))
 			q, _ := p.awaitQuery("_serf_conflict")
+			a.exitExpected = true // it may give up its name without a vote
 			t.equal("payload", string(q.Payload), a.Node)
+			t.equal("SourceNode, Addr and Port", fmt.Sprint(q.SourceNode, net.IP(q.Addr), q.Port), fmt.Sprint(a.Node, net.IP(own.Addr), own.Port))
+			t.expect(q.LTime >= 1002, "an LTime of at least 1002", q.LTime)
+			t.equal("Timeout", time.Duration(q.Timeout), 16*500*time.Millisecond)
+			n, _ := a.table().node(a.Node)
+			t.equal("own address", n.Addr, own.Addr)
+		}},
+	{"13", "each-member-has-one-vote", wire, inConflicts,
+		"An agent that wins the vote on its name keeps running: repeated votes, acks, and responses with another ID or LTime do not count against it.", func(t *trial) {
+			a, p := t.cluster(wanProfile) // see causeConflict
+			p.addCrowd(a, 6)
+			q := p.claimName(a)
+			against := voteFor(a.Node, netIP("127.0.0.99"))
+			for i := range 5 {
+				from := fmt.Sprint("m", i)
+				p.send(a, user(serfResponse, response{LTime: q.LTime, ID: q.ID, From: "m5", Payload: against}),
+					user(serfResponse, response{LTime: q.LTime, ID: q.ID ^ 1, From: from, Payload: against}),
+					user(serfResponse, response{LTime: q.LTime + 1, ID: q.ID, From: from, Payload: against}),
+					user(serfResponse, response{LTime: q.LTime, ID: q.ID, From: from, Flags: flagAck}))
+			}
+			p.sendVotes(a, q, netIP(a.ip))
+			p.letPass(a, time.Now().Add(min(time.Duration(q.Timeout), 2*replyTimeout)+3*time.Second))
+			p.never("no leave", isLeaveIntent(a.Node))
 		}},
 	{"13", "votes-count-in-both-forms", wire, inConflicts,
 		"In a vote on its name, the agent does not take the 4-byte and the 16-byte form of its address for a conflict, and keeps running.", func(t *trial) {
@@ -296,17 +377,33 @@ func (t *trial) causeConflict(wins bool) *agentProc {
 // voteOnName lets another peer claim the name of the agent, and sends three votes for an address.
 // It returns the agent's query.
 func (p *peer) voteOnName(a *agentProc, addr []byte) query {
+	q := p.claimName(a)
+	p.sendVotes(a, q, addr)
+	return q
+}
+
+// claimName adds two voters, lets another peer claim the name of the agent, and returns the agent's
+// query.
+func (p *peer) claimName(a *agentProc) query {
 	for _, name := range []string{"v2", "v3"} {
 		p.send(a, message(typeAlive, p.liveMember(name, 1)))
 		a.awaitStatus(name, "alive")
 	}
 	p.send(a, message(typeAlive, p.t.peer(a.Node).alive(9)))
 	q, _ := p.awaitQuery("_serf_conflict")
-	v := vote{Name: a.Node, Addr: addr, Port: 7946, Tags: map[string]string{}, Status: 1, ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2, DelegateMin: 2, DelegateMax: 5, DelegateCur: 5}
-	for _, from := range []string{"p1", "v2", "v3"} {
-		p.send(a, user(serfResponse, response{LTime: q.LTime, ID: q.ID, From: from, Payload: message(serfConflict, v)}))
-	}
 	return q
+}
+
+// sendVotes responds to the query of claimName with three votes for an address.
+func (p *peer) sendVotes(a *agentProc, q query, addr []byte) {
+	for _, from := range []string{"p1", "v2", "v3"} {
+		p.send(a, user(serfResponse, response{LTime: q.LTime, ID: q.ID, From: from, Payload: voteFor(a.Node, addr)}))
+	}
+}
+
+func voteFor(name string, addr []byte) []byte {
+	return message(serfConflict, vote{Name: name, Addr: addr, Port: 7946, Tags: map[string]string{}, Status: 1,
+		ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2, DelegateMin: 2, DelegateMax: 5, DelegateCur: 5})
 }
 
 var coordinateChecks = []check{

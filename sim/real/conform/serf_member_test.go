@@ -4,13 +4,15 @@ package conform
 
 import (
 	"fmt"
+	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
 )
 
 func serfChecks() []check {
-	return slices.Concat(tagChecks, intentChecks, leaveChecks, exchangeChecks, eventChecks, queryChecks, filterChecks(),
+	return slices.Concat(tagChecks, intentChecks, leaveChecks, exchangeChecks, eventChecks, queryChecks, memoryChecks, filterChecks(),
 		relayChecks, malformedChecks(), keyQueryChecks, conflictChecks, coordinateChecks, repairChecks, serfLogChecks())
 }
 
@@ -40,6 +42,13 @@ func (p *peer) addFailed(a *agentProc, name string) {
 	})
 }
 
+// expectFailure reports a silent member as dead, and checks that it counts as failed, not as left.
+func (p *peer) expectFailure(a *agentProc, name string, incarnation uint32) {
+	p.send(a, message(typeDead, failureReport{incarnation, name, p.name}))
+	a.awaitStatus(name, "failed")
+	a.awaitNotLeft(name)
+}
+
 func isJoinIntent(name string) func(received) bool {
 	return serfIs(serfJoin, func(i joinIntent) bool { return i.Node == name })
 }
@@ -64,9 +73,17 @@ var tagChecks = []check{
 			t.hasFields(meta[1:], map[string]string{})
 		}},
 	{"4.1", "several-tags", wire, inTags,
-		"The Meta of an agent has all its tags, also those with an empty value.", func(t *trial) {
+		"The Meta of an agent has all its tags, also those with an empty value, and 20 that are not ASCII.", func(t *trial) {
 			a, p := t.agent("-tag", "a=1", "-tag", "b=2", "-tag", "c="), t.peer("p1")
 			t.equal("tags", decodeAs[map[string]string](p.metadata(a)[1:]), map[string]string{"a": "1", "b": "2", "c": ""})
+			// These have 504 bytes if each string has the long header, which is also valid.
+			want := map[string]string{}
+			var args []string
+			for i := range 20 {
+				key, value := fmt.Sprintf("k%02d", i), strings.Repeat("v", 14)+"é"
+				want[key], args = value, append(args, "-tag", key+"="+value)
+			}
+			t.equal("tags", decodeAs[map[string]string](p.metadata(t.agent(args...))[1:]), want)
 		}},
 	{"4.1", "protocol-2-sends-the-bare-role", dropIn, inTags,
 		"With -protocol=2, the Meta of an agent is only the value of its tag role.", func(t *trial) {
@@ -160,7 +177,7 @@ var intentChecks = []check{
 			a.awaitIntent("x", 10)
 		}},
 	{"6.3", "leaving-then-dead-is-left", wire, inLeaving,
-		"After a leave intent and a dead message from a member itself, that member has left, until it is alive again.", func(t *trial) {
+		"After a leave intent and a dead message from a member itself, that member has left, until it is alive again; the old intent does not make its later failure a leave.", func(t *trial) {
 			a, p := t.cluster()
 			x := p.silentMember("x", 1)
 			p.send(a, message(typeAlive, x))
@@ -172,6 +189,11 @@ var intentChecks = []check{
 			p.send(a, message(typeAlive, x))
 			a.awaitStatus("x", "alive")
 			a.awaitNotLeft("x")
+			p.send(a, user(serfLeave, leaveIntent{LTime: 10, Node: "x"}))
+			p.awaitHandled(a, 5, 1)
+			p.send(a, user(serfJoin, joinIntent{11, "x"}))
+			a.awaitIntent("x", 11)
+			p.expectFailure(a, "x", 2)
 		}},
 	{"6.3", "dead-without-intent-is-failed", dropIn, inLeaving,
 		"After a dead message from a member itself, without a leave intent, that member is listed and logged as left or as failed.", func(t *trial) {
@@ -230,10 +252,43 @@ var intentChecks = []check{
 			a.awaitIntent("x", 20)
 			p.send(a, user(serfLeave, leaveIntent{LTime: 20, Node: "x"}))
 			p.awaitHandled(a, 5, 1)
-			p.send(a, message(typeDead, failureReport{1, "x", p.name}))
-			a.awaitStatus("x", "failed")
-			a.awaitNotLeft("x")
+			p.expectFailure(a, "x", 1)
 			p.never("no gossip of the stale intent", isLeaveIntent("x"))
+		}},
+	{"6.5", "intents-are-ordered-by-member", wire, inIntents,
+		"Only the last intent about the same member makes an intent stale: one far behind the clock is applied and gossiped, and the latest decides between left and failed.", func(t *trial) {
+			a, p := t.cluster()
+			p.send(a, user(serfJoin, joinIntent{20000, p.name}))
+			a.awaitIntent(p.name, 20000)
+			for _, name := range []string{"stays", "leaves"} {
+				p.send(a, message(typeAlive, p.liveMember(name, 1)))
+				a.awaitStatus(name, "alive")
+			}
+			p.expectGossip(a, user(serfLeave, leaveIntent{LTime: 10, Node: "stays"}), user(serfJoin, joinIntent{10, "leaves"}))
+			p.expectGossip(a, user(serfJoin, joinIntent{11, "stays"}), user(serfLeave, leaveIntent{LTime: 11, Node: "leaves"}))
+			p.expectNoGossip(a, "older intents", user(serfLeave, leaveIntent{LTime: 9, Node: "stays"}), user(serfJoin, joinIntent{9, "leaves"}))
+			a.awaitIntent("stays", 11)
+			a.awaitIntent("leaves", 11)
+			m, _ := a.member("leaves")
+			t.equal("status of a member that has only announced its leave", m.Status, "alive")
+			p.stopAckingOthers()
+			p.send(a, message(typeDead, failureReport{1, "leaves", p.name}))
+			p.expectFailure(a, "stays", 1)
+			a.awaitLeft("leaves")
+		}},
+	{"6.5", "older-intents-leave-the-departed-alone", wire, inIntents,
+		"A failed member stays failed after an older leave intent, even with Prune, and a left member stays left after an older join intent.", func(t *trial) {
+			a, p := t.cluster()
+			p.addFailed(a, "failed")
+			p.addFailed(a, "left")
+			p.expectGossip(a, user(serfJoin, joinIntent{20, "failed"}), user(serfLeave, leaveIntent{LTime: 20, Node: "left"}))
+			a.awaitLeft("left")
+			p.send(a, user(serfLeave, leaveIntent{LTime: 19, Node: "failed"}), user(serfLeave, leaveIntent{LTime: 18, Node: "failed", Prune: true}),
+				user(serfJoin, joinIntent{19, "left"}))
+			p.awaitHandled(a, 5, 1)
+			s := a.userState()
+			t.equal("LeftMembers", s.LeftMembers, []string{"left"})
+			t.equal("time of the failed member", s.StatusLTimes["failed"], uint64(20))
 		}},
 	{"6.6", "join-intent-does-not-revive", wire, inIntents,
 		"A join intent does not make a failed member alive.", func(t *trial) {
@@ -255,6 +310,34 @@ var intentChecks = []check{
 			p.addMember(a, "later", tags(nil))
 			a.awaitIntent("later", 10)
 		}},
+	{"6.5", "latest-early-intent-is-kept", wire, inIntents,
+		"For each of 150 unknown members, the agent keeps the latest intent, in whichever order they arrive, and applies it when a push/pull brings the member.", func(t *trial) {
+			a, p := t.cluster()
+			var first, second [][]byte
+			for i := range 150 {
+				name := fmt.Sprint("m", i)
+				older, newer := user(serfJoin, joinIntent{10, name}), user(serfLeave, leaveIntent{LTime: 20, Node: name})
+				if i%4 >= 2 {
+					older, newer = user(serfLeave, leaveIntent{LTime: 10, Node: name}), user(serfJoin, joinIntent{20, name})
+				}
+				first, second = append(first, either(i%2 == 0, older, newer)), append(second, either(i%2 == 0, newer, older))
+			}
+			for i, intents := range [][][]byte{first, second} {
+				p.sendAll(a, intents...)
+				p.awaitHandled(a, uint64(5+2*i), uint32(1+2*i))
+			}
+			p.addCrowd(a, 150)
+			t.eventually("the time 20 in StatusLTimes for each of these members", func() (any, bool) {
+				others := a.userState().StatusLTimes
+				n := len(others)
+				maps.DeleteFunc(others, func(_ string, ltime uint64) bool { return ltime == 20 })
+				return others, n-len(others) == 150
+			})
+			p.stopAckingOthers()
+			p.send(a, message(typeDead, failureReport{1, "m1", p.name}))
+			p.expectFailure(a, "m3", 1)
+			a.awaitLeft("m1")
+		}},
 	{"6.6", "join-intent-is-passed-on", wire, inSerfMessages,
 		"A new join intent is gossiped on byte for byte, but a repeated one is not, even if its member is unknown.", func(t *trial) {
 			a, p := t.cluster()
@@ -275,21 +358,41 @@ var intentChecks = []check{
 			a.awaitOutput("EventMemberJoin: x ")
 		}},
 	{"6.5", "leave-about-self-is-denied", wire, inIntents,
-		"An agent that stays answers a leave intent about itself with a newer join intent, and does not gossip it.", func(t *trial) {
+		"An agent that stays answers each new leave intent about itself with a newer join intent, even one with Prune or in a user state, and does not gossip it.", func(t *trial) {
 			a, p := t.cluster()
+			awaitDenial := func(ltime uint64) uint64 {
+				m := p.await(fmt.Sprint("a join intent of the agent after the time ", ltime), serfIs(serfJoin, func(i joinIntent) bool {
+					return i.Node == a.Node && i.LTime > ltime
+				}))
+				return decodeAs[joinIntent](m.body[1:]).LTime
+			}
 			p.send(a, user(serfLeave, leaveIntent{LTime: 40, Node: a.Node}))
-			p.await("a join intent of the agent with a newer time", serfIs(serfJoin, func(i joinIntent) bool {
-				return i.Node == a.Node && i.LTime >= 41
-			}))
+			awaitDenial(40)
+			p.send(a, user(serfLeave, leaveIntent{LTime: 50, Node: a.Node, Prune: true}))
+			awaitDenial(50)
+			s := serfStateFields{LTime: 61, StatusLTimes: map[string]uint64{a.Node: 60}, LeftMembers: []string{a.Node}}
+			p.pushPull(a, false, serfState(s), p.self(1))
+			latest := awaitDenial(61)
+			a.awaitIntent(a.Node, latest)
+			// A copy that is still circulating must not cause another join intent.
+			p.send(a, user(serfLeave, leaveIntent{LTime: 40, Node: a.Node}))
+			p.awaitHandled(a, 5, 1)
+			p.letRun(a, 500*time.Millisecond)
+			t.equal("own time in StatusLTimes", a.userState().StatusLTimes[a.Node], latest)
 			m, _ := a.member(a.Node)
 			t.equal("own status", m.Status, "alive")
 			p.never("no rebroadcast of the leave", isSerf(serfLeave))
 		}},
 	{"5", "intents-move-the-clock", wire, inClocks,
-		"An intent with Lamport time 100 moves the clock for intents to 101.", func(t *trial) {
+		"An intent with Lamport time 100 moves the clock for intents to 101, and an earlier one does not move it back.", func(t *trial) {
 			a, p := t.cluster()
 			p.send(a, user(serfJoin, joinIntent{100, "unknown"}))
 			a.awaitLTime("member_time", 101)
+			p.send(a, user(serfJoin, joinIntent{90, p.name}), user(serfLeave, leaveIntent{LTime: 80, Node: "other"}))
+			p.awaitHandled(a, 5, 1)
+			a.awaitLTime("member_time", 101)
+			p.send(a, user(serfLeave, leaveIntent{LTime: 101, Node: "unknown"}))
+			a.awaitLTime("member_time", 102)
 		}},
 	{"5", "stale-messages-move-the-clock-too", wire, inClocks,
 		"A second leave intent about a leaving member still moves the clock for intents.", func(t *trial) {
@@ -314,10 +417,29 @@ var intentChecks = []check{
 			a.awaitLTime("event_time", 78)
 		}},
 	{"5", "queries-move-the-query-clock", wire, inClocks,
-		"A query with Lamport time 66 moves the clock for queries to 67.", func(t *trial) {
+		"A query with Lamport time 66 moves the clock for queries to 67, even if it selects another member, and an earlier one does not move it back.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, user(serfQuery, p.query(66, 1, "x")))
+			q := p.query(66, 1, "x")
+			q.Filters = [][]byte{message(0, []string{p.name})}
+			p.send(a, user(serfQuery, q))
 			a.awaitLTime("query_time", 67)
+			p.awaitHandled(a, 5, 2)
+			a.awaitLTime("query_time", 67)
+			p.awaitHandled(a, 67, 4)
+			a.awaitLTime("query_time", 69)
+		}},
+	{"5", "clocks-have-64-bits", wire, inClocks,
+		"The three clocks are independent, and events, queries and intents keep their Lamport times beyond 16, 31 and 32 bits.", func(t *trial) {
+			a, p := t.cluster()
+			for i, ltime := range []uint64{1<<16 + 1, 1<<31 + 1, 1<<32 + 1} {
+				// Each message is far behind the clock that the previous one has moved.
+				p.expectGossip(a, user(serfJoin, joinIntent{ltime + 40000, p.name}))
+				p.expectGossip(a, event(ltime+20000, "e", nil))
+				p.ask(a, p.query(ltime, uint32(i+1), "up"), fmt.Sprint("an ack with the LTime ", ltime), isAckOf)
+				s := a.userState()
+				t.equal("LTime, EventLTime and QueryLTime", []uint64{s.LTime, s.EventLTime, s.QueryLTime}, []uint64{ltime + 40001, ltime + 20001, ltime + 1})
+				t.equal("time of p1 in StatusLTimes", s.StatusLTimes[p.name], ltime+40000)
+			}
 		}},
 }
 
@@ -332,7 +454,7 @@ var leaveChecks = []check{
 			}))
 		}},
 	{"7.2", "leave-begins-with-an-intent", wire, inLeaving,
-		"An agent that leaves after SIGINT gossips a leave intent with the time of its clock and without Prune, and a dead message.", func(t *trial) {
+		"An agent that leaves after SIGINT gossips a leave intent with the time of its clock and without Prune, and then a dead message.", func(t *trial) {
 			a, p := t.cluster()
 			p.send(a, user(serfJoin, joinIntent{30, p.name}))
 			a.awaitIntent(p.name, 30)
@@ -341,10 +463,12 @@ var leaveChecks = []check{
 			i := decodeAs[leaveIntent](m.body[1:])
 			t.expect(i.LTime > 30, "a time after that of the last intent, 30", m)
 			t.equal("Prune", i.Prune, false)
-			p.await("its death by itself", isAbout(typeDead, a.Node))
+			dead := p.await("its death by itself", isAbout(typeDead, a.Node))
+			inOrder := m.at.Before(dead.at) || slices.Equal(m.packet, dead.packet)
+			t.expect(inOrder, "the intent before the dead message", plain("the dead message first"))
 		}},
 	{"7.2", "own-leave-is-not-refuted", wire, inLeaving,
-		"An agent that leaves keeps running for a second, and refutes neither its leave intent nor its dead message when they come back.", func(t *trial) {
+		"An agent that leaves keeps running for a second, and refutes neither its leave intent nor its dead message when they come back, nor a suspicion.", func(t *trial) {
 			a, p := t.cluster()
 			p.awaitPings(2) // so that interrupt does not wait
 			start := time.Now()
@@ -352,13 +476,30 @@ var leaveChecks = []check{
 			intent := p.await("the agent's leave intent", isLeaveIntent(a.Node))
 			p.send(a, append([]byte{typeUser}, intent.body...))
 			dead := p.await("its death by itself", isAbout(typeDead, a.Node))
-			p.send(a, append([]byte{typeDead}, dead.body...))
+			p.send(a, dead.whole(), message(typeSuspect, failureReport{1, a.Node, p.name}))
 			_, _ = a.Process.Wait(2 * time.Second) // fails for an agent that takes longer
 			took := time.Since(start)
 			t.expect(took > 900*time.Millisecond, "an exit after a second at the earliest", took)
 			ltime := decodeAs[leaveIntent](intent.body[1:]).LTime
 			p.never("no later join intent", serfIs(serfJoin, func(i joinIntent) bool { return i.Node == a.Node && i.LTime > ltime }))
 			p.never("no refutation", isAliveAt(a.Node, decodeAs[failureReport](dead.body).Incarnation+1))
+		}},
+	{"7.2", "leave-spreads-in-a-busy-cluster", wire, inLeaving,
+		"Among 100 members and with other gossip queued, an agent that leaves sends both its intent and its dead message several times, and acks pings meanwhile.", func(t *trial) {
+			a, p := t.cluster()
+			p.awaitPings(2)
+			p.addCrowd(a, 98)
+			t.timed(func() {
+				p.interrupt(a)
+				p.await("the agent's leave intent", isLeaveIntent(a.Node))
+				p.fence(a, 1)
+				for what, isCopy := range map[string]func(received) bool{"intent": isLeaveIntent(a.Node), "dead message": isAbout(typeDead, a.Node)} {
+					t.eventually("four of the six transmissions of the "+what, func() (any, bool) {
+						n := len(p.matching(0, isCopy))
+						return n, n >= 4
+					})
+				}
+			})
 		}},
 	{"7.2", "leave-takes-the-propagate-delay", dropIn, inLeaving,
 		"In a cluster, serf leave takes at least a second.", func(t *trial) {
@@ -399,26 +540,81 @@ var leaveChecks = []check{
 			a.awaitOutput("EventMemberReap (forced): x ")
 		}},
 	{"7.4", "pruned-members-are-not-passed-on", wire, inLeaving,
-		"The agent does not ignore Prune: after such a leave intent, its user state no longer has the failed member.", func(t *trial) {
+		"The agent does not ignore Prune: it gossips such a leave intent for a while, and its user state no longer has the failed or left member, until that returns.", func(t *trial) {
 			a, p := t.cluster()
 			p.addFailed(a, "x")
-			p.send(a, user(serfLeave, leaveIntent{LTime: 10, Node: "x", Prune: true}))
-			t.eventually("neither StatusLTimes nor LeftMembers has x", func() (any, bool) {
-				s := a.userState()
-				_, listed := s.StatusLTimes["x"]
-				return plain(fmt.Sprintf("StatusLTimes %v, LeftMembers %v", s.StatusLTimes, s.LeftMembers)), !listed && !slices.Contains(s.LeftMembers, "x")
-			})
+			x, _ := a.table().node("x")
+			p.addFailed(a, "y")
+			p.send(a, user(serfLeave, leaveIntent{LTime: 5, Node: "y"}))
+			t.prepare("y leaves", func() { a.awaitLeft("y") })
+			for _, name := range []string{"x", "y"} {
+				prune := user(serfLeave, leaveIntent{LTime: 10, Node: name, Prune: true})
+				p.expectGossip(a, prune)
+				t.eventually("neither StatusLTimes nor LeftMembers has "+name, func() (any, bool) {
+					s := a.userState()
+					_, listed := s.StatusLTimes[name]
+					return plain(fmt.Sprintf("StatusLTimes %v, LeftMembers %v", s.StatusLTimes, s.LeftMembers)), !listed && !slices.Contains(s.LeftMembers, name)
+				})
+				p.expectGossipToEnd(a, "the intent", prune, isCopyOf(prune))
+			}
+			x.Incarnation++
+			p.send(a, message(typeAlive, x.alive()), user(serfJoin, joinIntent{11, "x"}))
+			a.awaitIntent("x", 11)
 		}},
 	{"7.6", "failed-members-get-a-join", wire, inReconnecting,
-		"The agent reconnects: within 30 s, its only failed member gets a push/pull with Join true.", func(t *trial) {
+		"The agent reconnects: every 30 s, its only failed member gets a push/pull with Join true, also after a failed attempt, and the reply is merged.", func(t *trial) {
 			a, p := t.cluster()
 			p.setSilent(true, true)
 			a.awaitStatus(p.name, "failed")
+			// Any stream is the first attempt, because an agent may begin it with a ping.
+			p.letPass(a, time.Now().Add(17*time.Second)) // until the member has left the table
 			before := len(p.streamsSince(0))
+			t.eventuallyIn(30*time.Second+replyTimeout, "a stream from the agent", func() (any, bool) {
+				return plain(noMatch), len(p.streamsSince(before)) > 0
+			})
+			p.letRun(a, 2*time.Second)
+			before = len(p.streamsSince(0))
+			p.follow(script{onStream: func(r streamRequest, conn net.Conn) bool {
+				if isPushPull(true)(r) {
+					_ = p.write(conn, a.Node, pushPull(true, serfState(serfStateFields{}), p.self(100))) // the agent may have hung up
+				}
+				return isPushPull(true)(r)
+			}})
 			p.setSilent(false, false)
 			t.eventuallyIn(30*time.Second+replyTimeout, "a push/pull from the agent with Join true", func() (any, bool) {
 				return plain(noMatch), slices.ContainsFunc(p.streamsSince(before), isPushPull(true))
 			})
+			t.timed(func() { a.awaitStatus(p.name, "alive") })
+		}},
+	{"7.6", "left-members-get-no-join", wire, inReconnecting,
+		"The agent neither reconnects to a member that has left nor starts a periodic push/pull with it, also if the member had failed before.", func(t *trial) {
+			a, p := t.agent(), t.peer("p1")
+			var left []*peer
+			for _, state := range []int{stateLeft, stateDead} {
+				x := t.peer(stateNames[state])
+				x.setSilent(true, true)
+				t.prepare(x.name+" joins", func() { x.join(a) })
+				if state == stateDead {
+					p.addInState(a, state, x.alive(1))
+				}
+				p.send(a, user(serfLeave, leaveIntent{LTime: 10, Node: x.name}), reportOf(x.alive(1), stateLeft, x.name))
+				t.prepare(x.name+" leaves", func() { a.awaitLeft(x.name) })
+				left = append(left, x)
+			}
+			p.letRun(a, 2*time.Second) // streams in progress end
+			marks := streamMarks(left)
+			p.letPass(a, time.Now().Add(33*time.Second))
+			t.timed(func() { t.equal("members that have left and get a stream", countContacted(left, marks, anyStream), 0) })
+		}},
+	{"7.6", "reconnects-go-to-random-members", wire, inReconnecting,
+		"With 40 failed members, the agent does not try the same one in each reconnect.", func(t *trial) {
+			t.expectReconnects(t.agent(), 40, 2)
+		}},
+	{"7.6", "reconnects-have-a-probability", wire, inReconnecting,
+		"The agent also reconnects while fewer members are failed than alive: with 40 and 41, nearly every 30 s.", func(t *trial) {
+			a, p := t.cluster()
+			p.addCrowd(a, 39)
+			t.expectReconnects(a, 40, 1)
 		}},
 	{"7.6", "failed-members-are-contacted", dropIn, inReconnecting,
 		"After reconnect_interval, the agent logs an attempt to reconnect, and sends a failed member a push/pull.", func(t *trial) {
@@ -450,6 +646,26 @@ var leaveChecks = []check{
 			a.awaitStatus("x", "left")
 			a.awaitReap("x")
 		}},
+}
+
+// expectReconnects adds failed members, and waits until the agent has tried to reach some of them.
+func (t *trial) expectReconnects(a *agentProc, members, tried int) {
+	start, failed := time.Now(), t.peers(members)
+	var announcements []alive
+	for _, x := range failed {
+		x.setSilent(true, true)
+		announcements = append(announcements, x.alive(1))
+	}
+	p := t.peer("reporter")
+	t.timed(func() { // the agent draws at random
+		p.addInState(a, stateDead, announcements...)
+		p.letPass(a, start.Add(20*time.Second)) // probes and checks end
+		marks := streamMarks(failed)
+		t.eventuallyIn(time.Duration(tried+1)*30*time.Second, fmt.Sprintf("streams for %d of the failed members", tried), func() (any, bool) {
+			n := countContacted(failed, marks, anyStream)
+			return n, n >= tried
+		})
+	})
 }
 
 // awaitReap waits until the agent, which reaps every 15 s, has removed a member.

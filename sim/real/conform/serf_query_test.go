@@ -39,20 +39,26 @@ func (p *peer) neverAnswered(id uint32) {
 
 var queryChecks = []check{
 	{"10.2", "query-is-acknowledged", wire, inQueries,
-		"A query with flag 1 gets an ack with its LTime and ID, flag 1, and the agent's name as From.", func(t *trial) {
+		"A query with flag 1 gets an ack with its LTime and ID, flag 1, no payload, and the agent's name as From, also with any ID or unknown flags.", func(t *trial) {
 			a, p := t.cluster()
 			q := p.query(5, 1234, "up")
 			r := p.ask(a, q, "an ack", isAckOf)
 			t.sameFields("ack", r, response{LTime: 5, ID: 1234, From: "n1", Flags: flagAck})
+			for _, id := range []uint32{0, 1<<31 - 1} {
+				q = p.query(6, id, "up")
+				q.Payload, q.Flags = []byte("question"), flagAck|1<<8
+				t.sameFields("ack", p.ask(a, q, "an ack", isAckOf), response{LTime: 6, ID: id, From: "n1", Flags: flagAck})
+			}
 		}},
 	{"10.2", "no-ack-unless-asked", wire, inQueries,
-		"A query without flag 1 gets no ack.", func(t *trial) {
+		"A query without flag 1 gets no ack, but is gossiped on.", func(t *trial) {
 			a, p := t.cluster()
 			q := p.query(5, 1, "up")
 			q.Flags = 0
 			p.send(a, user(serfQuery, q))
 			p.awaitHandled(a, 6, 2)
 			p.neverAnswered(1)
+			p.awaitQuery("up")
 		}},
 	{"10.2", "query-reaches-handlers", dropIn, inQueries,
 		"A query from another member is delivered.", func(t *trial) {
@@ -61,15 +67,25 @@ var queryChecks = []check{
 			a.awaitOutput("Received event: query: up")
 		}},
 	{"10.2", "queries-are-passed-on-unchanged", wire, inSerfMessages,
-		"A new query is gossiped on byte for byte.", func(t *trial) {
+		"A new query is gossiped on byte for byte, even several of 1,024 bytes that are behind the clock.", func(t *trial) {
 			a, p := t.cluster()
 			sent := append(user(serfQuery, p.query(5, 1, "up")), "tail"...)
 			p.send(a, sent)
 			_, m := p.awaitQuery("up")
 			t.equal("bytes", m.body, sent[1:])
+			var large [][]byte // only one of them fits into a packet
+			for id := range uint32(8) {
+				large = append(large, padded(1+1024, func(padding []byte) []byte {
+					q := p.query(4, 2+id, "up")
+					q.Payload = padding
+					return user(serfQuery, q)
+				}))
+			}
+			p.expectGossip(a, large...)
+			p.await("the ack of a large query", isReplyTo(2))
 		}},
 	{"10.2", "no-broadcast-flag", wire, inQueries,
-		"A query with flag 2 is acked, but not gossiped on.", func(t *trial) {
+		"A query with flag 2 is acked once, but not gossiped on.", func(t *trial) {
 			a, p := t.cluster()
 			q := p.query(5, 1, "silent")
 			q.Flags |= flagNoBroadcast
@@ -77,6 +93,9 @@ var queryChecks = []check{
 			p.send(a, user(serfQuery, p.query(6, 2, "loud")))
 			p.awaitQuery("loud")
 			p.never("no gossip of the query", serfIs(serfQuery, func(q query) bool { return q.Name == "silent" }))
+			p.send(a, user(serfQuery, q))
+			p.awaitHandled(a, 7, 3)
+			t.equal("acks", len(p.matching(0, isReplyTo(1))), 1)
 		}},
 	{"10.2", "duplicate-queries-are-dropped", wire, inQueries,
 		"A repeated query is neither gossiped nor acked again.", func(t *trial) {
@@ -102,22 +121,26 @@ var queryChecks = []check{
 			p.expectGossipToEnd(a, "the two queries", both, isSerf(serfQuery))
 		}},
 	{"10.2", "too-old-queries-are-dropped", wire, inQueries,
-		"A query that is about 10,000 Lamport times behind the clock gets no ack, but one that is 300 behind does.", func(t *trial) {
+		"A query that is about 10,000 Lamport times behind the clock gets no ack, but one that is 512 behind does.", func(t *trial) {
 			a, p := t.cluster()
 			p.ask(a, p.query(10000, 1, "new"), "an ack", isAckOf)
 			p.send(a, user(serfQuery, p.query(3, 2, "ancient")))
 			p.awaitHandled(a, 10001, 3)
 			p.neverAnswered(2)
-			p.ask(a, p.query(9700, 5, "late"), "an ack to the late query", isAckOf)
+			p.ask(a, p.query(10002-511, 5, "late"), "an ack to the late query", isAckOf)
 		}},
 	{"10.3", "filtered-queries-are-passed-on", wire, inQueries,
-		"A query whose filter selects only other members is gossiped on, and gets no ack.", func(t *trial) {
+		"A query whose filter selects only other members is gossiped on, but a repeated one is not, and it gets no ack.", func(t *trial) {
 			a, p := t.cluster()
 			q := p.query(5, 1, "up")
 			q.Filters = [][]byte{message(0, []string{"unknown", p.name})}
 			p.send(a, user(serfQuery, q))
 			p.awaitQuery("up")
 			p.neverAnswered(1)
+			byTag := p.query(6, 2, "up")
+			byTag.Filters = [][]byte{message(1, tagFilter{"role", "db"})}
+			p.expectGossip(a, user(serfQuery, byTag))
+			p.expectNoGossip(a, "repeated queries", user(serfQuery, q), user(serfQuery, byTag))
 		}},
 	{"10.1", "query-bytes", dropIn, inQueries,
 		"A query of an RPC client is gossiped with its payload and timeout, an ID of 31 bits, and the agent's name and address.", func(t *trial) {
@@ -202,6 +225,37 @@ var queryChecks = []check{
 			p.awaitHandled(a, 6, 3)
 			p.never("no response", serfIs(serfResponse, func(r response) bool { return r.ID <= 2 && isAnswerOf(r) }))
 		}},
+	{"11", "internal-queries-are-queries", wire, inInternal,
+		"Queries for keys and votes are gossiped on like others, get one response even if they are repeated, and get none if a filter excludes the agent.", func(t *trial) {
+			a, p := t.encryptedCluster()
+			var queries [][]byte
+			for i, c := range []struct {
+				name    string
+				payload []byte
+			}{
+				{"conflict", []byte(p.name)}, {"list-keys", keyQuery(nil)}, {"install-key", keyQuery(key2)},
+				{"use-key", keyQuery(key1)}, {"remove-key", keyQuery(key2)},
+			} {
+				q := p.query(uint64(5+i), uint32(1+i), "_serf_"+c.name)
+				q.Flags, q.Payload = 0, c.payload
+				queries = append(queries, user(serfQuery, q))
+				p.expectGossip(a, queries[i])
+				p.await("the response to "+q.Name, isReplyTo(q.ID))
+			}
+			excluded := p.query(10, 10, "_serf_install-key")
+			excluded.Payload, excluded.Filters = keyQuery(key2), [][]byte{message(0, []string{p.name})}
+			p.expectGossip(a, user(serfQuery, excluded))
+			p.expectNoGossip(a, "repeated queries", queries...)
+			t.equal("responses", p.countReplies(0), len(queries))
+			p.expectKeyring(a, 11, key1)
+		}},
+	{"10.6", "replies-are-not-gossiped", wire, inQueries,
+		"An ack or a response to another member's query is ignored: it is not gossiped on, and does not make that query a duplicate.", func(t *trial) {
+			a, p := t.cluster()
+			replies := [][]byte{user(serfResponse, response{LTime: 5, ID: 1, From: "x", Flags: flagAck}), user(serfResponse, response{LTime: 5, ID: 1, From: "x"})}
+			p.expectNoGossip(a, "replies", replies...)
+			p.ask(a, p.query(5, 1, "up"), "an ack", isAckOf)
+		}},
 	{"11", "unknown-internal-queries-have-no-answer", dropIn, inInternal,
 		"An unknown query whose name begins with _serf_ gets an ack, but is not delivered.", func(t *trial) {
 			a, p := t.cluster()
@@ -243,6 +297,9 @@ func filterChecks() []check {
 		matches bool
 	}{
 		{"node", wire, "a filter for the names other and n1", message(0, []string{"other", "n1"}), true},
+		{"node-last", wire, "a filter for 40 other names and n1", message(0, append(slices.Repeat([]string{"other"}, 40), "n1")), true},
+		{"node-no-expression", wire, "a filter for the names n. and n1|x", message(0, []string{"n.", "n1|x"}), false},
+		{"tag-alternative", wire, `the filter ^(db|\w{3})$ for the tag role`, message(1, tagFilter{"role", `^(db|\w{3})$`}), true},
 		{"node-other", wire, "a filter for the name other", message(0, []string{"other"}), false},
 		{"node-exact", wire, "a filter for the names N1, n and n11", message(0, []string{"N1", "n", "n11"}), false},
 		{"node-empty-list", wire, "a filter for an empty list of names", message(0, []string{}), false},
@@ -276,13 +333,34 @@ func filterChecks() []check {
 			}})
 	}
 	return append(checks, check{"10.3", "all-filters-must-pass", wire, inFilters,
-		"A query gets no ack if only one of its two filters matches.", func(t *trial) {
-			a, p := t.cluster()
-			q := p.query(5, 1, "up")
-			q.Filters = [][]byte{message(0, []string{"n1"}), message(1, tagFilter{"role", "web"})}
-			p.send(a, user(serfQuery, q))
-			p.awaitHandled(a, 6, 2)
-			p.neverAnswered(1)
+		"A query gets an ack only if each of its filters matches, whatever their kinds and their order, and whatever earlier queries had.", func(t *trial) {
+			a, p := t.cluster("-tag", "role=web", "-tag", "dc=east")
+			name := func(name string) []byte { return message(0, []string{name}) }
+			tag := func(tag, expr string) []byte { return message(1, tagFilter{tag, expr}) }
+			for i, c := range []struct {
+				filters [][]byte
+				matches bool
+			}{
+				{[][]byte{name("n1"), tag("role", "web"), tag("dc", "east")}, true},
+				{[][]byte{name("n1"), tag("role", "db")}, false},
+				{[][]byte{name(p.name), tag("role", "web")}, false},
+				{[][]byte{tag("role", "web"), name(p.name)}, false},
+				{[][]byte{name("n1"), name(p.name)}, false},
+				{[][]byte{tag("role", "db"), tag("role", "web")}, false},
+				{[][]byte{tag("role", "web"), tag("dc", "web")}, false},
+				{[][]byte{name("n1"), tag("role", "web"), tag("dc", "west")}, false},
+				{[][]byte{tag("role", "^w"), tag("role", "b$")}, true},
+			} {
+				q := p.query(uint64(5+3*i), uint32(1+3*i), "up")
+				q.Filters = c.filters
+				p.send(a, user(serfQuery, q))
+				p.awaitHandled(a, q.LTime+1, q.ID+1)
+				if c.matches {
+					p.await(fmt.Sprint("an ack for the query with ID ", q.ID), isReplyTo(q.ID))
+				} else {
+					p.neverAnswered(q.ID)
+				}
+			}
 		}}, check{"10.3", "empty-filter-matches-nothing", hardening, inFilters,
 		"A query with a filter of 0 bytes gets no ack.", func(t *trial) {
 			a, p := t.cluster()
@@ -303,7 +381,7 @@ func relayTo(p *peer) relayHeader {
 
 var relayChecks = []check{
 	{"10.7", "relays-are-passed-on", wire, inRelays,
-		"The reply in a relay message is sent unchanged to its DestAddr.", func(t *trial) {
+		"The reply in each relay message is sent unchanged to its DestAddr, also one of 1,024 bytes, or several for one query.", func(t *trial) {
 			a, p := t.cluster()
 			q := t.peer("p2")
 			q.join(a)
@@ -311,6 +389,18 @@ var relayChecks = []check{
 			p.send(a, append(user(serfRelay, relayTo(q)), inner...))
 			m := q.await("the inner message", isSerf(serfResponse))
 			t.equal("bytes", m.body, inner)
+			for _, reply := range [][]byte{
+				message(serfResponse, response{LTime: 9, ID: 99, From: "x", Flags: flagAck}),
+				message(serfResponse, response{LTime: 9, ID: 99, From: "y", Flags: flagAck}),
+				padded(1024-len(message(serfRelay, relayTo(q))), func(padding []byte) []byte {
+					return message(serfResponse, response{LTime: 9, ID: 99, From: "y", Payload: padding})
+				}),
+			} {
+				p.send(a, append(user(serfRelay, relayTo(q)), reply...))
+				q.await(fmt.Sprintf("the reply of %d bytes", len(reply)), isCopyOf(append([]byte{typeUser}, reply...)))
+			}
+			p.letRun(a, 500*time.Millisecond)
+			p.never("no gossip of a relay or its reply", func(m received) bool { return isSerf(serfRelay)(m) || isSerf(serfResponse)(m) })
 		}},
 	{"10.7", "relayed-answers-reach-the-asker", wire, inRelays,
 		"With a RelayFactor, an ack is also sent to another member, in a relay message for the query's sender.", func(t *trial) {
@@ -338,6 +428,38 @@ var relayChecks = []check{
 			t.equal("DestAddr", net.IP(h.DestAddr.IP).String(), p.ip)
 			t.equal("type of the inner message", m.body[1+n], byte(serfResponse))
 			t.hasFields(m.body[2+n:], response{LTime: 5, ID: 1, From: "n1", Flags: flagAck})
+		}},
+	{"10.7", "relays-are-alive", wire, inRelays,
+		"With RelayFactor 2, each response is also sent through up to two different members that are neither failed nor left, to the port of the query.", func(t *trial) {
+			a, p := t.agent(), t.open(&peer{name: "p1", ip: freeAddress(t), port: 61946})
+			helpers := []*peer{p, t.peer("p2"), t.peer("p3"), t.peer("p4")}
+			for _, h := range helpers {
+				t.prepare(h.name+" joins "+a.Node, func() { h.join(a) })
+			}
+			p.addDeparted(a)
+			const queries = 10
+			for id := range uint32(queries) {
+				q := p.query(uint64(5+id), id, "_serf_conflict")
+				q.Flags, q.RelayFactor, q.Payload = 0, 2, []byte(p.name)
+				p.ask(a, q, "the direct response", isAnswerOf)
+			}
+			p.letRun(a, time.Second)
+			routes := map[uint32][]string{}
+			for _, h := range helpers {
+				h.roundTrip(a)
+				for _, m := range h.matching(0, isSerf(serfRelay)) {
+					t.expect(m.to == h.name, "no relay through a departed member", plain("one through "+m.to))
+					var header relayHeader
+					n, err := decode(m.body[1:], &header)
+					t.must(err, "decode the relay")
+					t.equal("Port of DestAddr", header.DestAddr.Port, int(p.port))
+					id := decodeAs[response](m.body[2+n:]).ID
+					t.expect(len(routes[id]) < 2 && !slices.Contains(routes[id], m.to), "up to two different relays", append(routes[id], m.to))
+					routes[id] = append(routes[id], m.to)
+				}
+			}
+			// HashiCorp Serf draws members at random, and can miss all.
+			t.expect(len(routes) > queries/2, "relays of most responses", routes)
 		}},
 	{"10.7", "no-relay-without-enough-members", wire, inRelays,
 		"With RelayFactor 5 and three members, an ack is not relayed.", func(t *trial) {

@@ -306,6 +306,25 @@ func TestCrashDuringAStallIsNotRepeated(t *testing.T) {
 	}
 }
 
+func TestOnlyAFailureInATimedStepIsRepeated(t *testing.T) {
+	for want, run := range map[int]func(*trial){
+		attemptsMax: func(t *trial) { t.timed(func() { t.failf("late") }) },
+		1: func(t *trial) {
+			t.timed(func() {})
+			t.failf("wrong")
+		},
+	} {
+		runs := 0
+		tr := runCheck(t, families[0], check{at: "1", name: "late", level: wire, run: func(t *trial) {
+			runs++
+			run(t)
+		}})
+		if tr.failure == "" || (runs != want && !tr.stalled.Load()) {
+			t.Errorf("%d runs and the failure %q, want %d runs", runs, tr.failure, want)
+		}
+	}
+}
+
 func TestFailureDuringAStallIsRepeated(t *testing.T) {
 	for _, c := range []struct{ stalls, runs int }{{1, 2}, {attemptsMax, attemptsMax}} {
 		runs := 0

@@ -78,6 +78,26 @@ func (a *agentProc) awaitStored(name string) (events []slotEvent) {
 	return events
 }
 
+// awaitAllStored waits until the user state has the events of these messages, which must lack CC.
+func (a *agentProc) awaitAllStored(events ...[]byte) {
+	a.t.eventually(fmt.Sprintf("the user state has all %d events", len(events)), func() (any, bool) {
+		stored := map[string]bool{}
+		for _, slot := range a.userState().Events {
+			if slot == nil {
+				continue
+			}
+			for _, e := range slot.Events {
+				stored[string(event(slot.LTime, e.Name, either(len(e.Payload) > 0, e.Payload, nil)))] = true
+			}
+		}
+		i := slices.IndexFunc(events, func(m []byte) bool { return !stored[string(m)] })
+		if i < 0 {
+			return nil, true
+		}
+		return plain("it lacks " + describe(typeUser, events[i][1:])), false
+	})
+}
+
 // interrupt makes the agent leave. It first waits for a probe, because HashiCorp Serf handles
 // signals only some time after its start.
 func (p *peer) interrupt(a *agentProc) {

@@ -14,8 +14,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"serf/sim/real/process"
 )
 
 const (
@@ -38,6 +36,8 @@ type trial struct {
 	preparation string
 	// stalled reports that the check's own process did not run for stallMin.
 	stalled atomic.Bool
+	// isTimed reports that the check is in a step of timed, or has failed there.
+	isTimed bool
 
 	// portsOnly restricts the check to the gossip ports of its agents.
 	portsOnly bool
@@ -157,10 +157,11 @@ func (t *trial) abandoned() bool {
 }
 
 // poll is process.Poll, but ends the check soon after its agents have died. Their last packets may
-// still be unread at first.
+// still be unread at first. The interval grows tenfold, because many checks wait for long.
 func (t *trial) poll(limit, interval time.Duration, expected string, condition func() bool) bool {
-	lastAlive := time.Now()
-	return process.Poll(limit, interval, func() bool {
+	start, lastAlive := time.Now(), time.Now()
+	for {
+		isLast := time.Since(start) > limit
 		if condition() {
 			return true
 		}
@@ -168,8 +169,11 @@ func (t *trial) poll(limit, interval time.Duration, expected string, condition f
 			lastAlive = time.Now()
 		}
 		t.expect(time.Since(lastAlive) < 2*exitDelay, expected, plain("the agent has exited"))
-		return false
-	})
+		if isLast {
+			return false
+		}
+		time.Sleep(min(max(interval, time.Since(start)/10), 10*interval))
+	}
 }
 
 // expectSurvival ends the check if an agent has died unexpectedly. A crash also closes a stream and
@@ -209,6 +213,15 @@ func (t *trial) prepare(step string, run func()) {
 	t.preparation = step
 	run()
 	t.preparation = ""
+}
+
+// timed runs a step that a correct agent can fail if it, or a peer, is slow for a moment. After a
+// failure in that step, the check is repeated. A mistake fails each run.
+func (t *trial) timed(run func()) {
+	outer := t.isTimed
+	t.isTimed = true
+	run()
+	t.isTimed = outer
 }
 
 // must ends the check if a preparation has failed.

@@ -1,0 +1,98 @@
+//go:build real
+
+package conform
+
+import (
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"serf/sim/real/process"
+)
+
+// This file checks streams that the agent opens, and that get no reply.
+
+// expectPromptAcks pings the agent for a time, and checks that it never blocks.
+func (p *peer) expectPromptAcks(a *agentProc, d time.Duration) {
+	const delayMax = 4 * time.Second // a blocked agent waits up to 30 s with the wan profile
+	pace := time.Tick(500 * time.Millisecond)
+	p.t.timed(func() {
+		for deadline := time.Now().Add(d); time.Now().Before(deadline); <-pace {
+			start := time.Now()
+			p.roundTrip(a)
+			took := time.Since(start)
+			p.t.expect(took < delayMax, fmt.Sprint("each ack within ", delayMax), took)
+		}
+	})
+}
+
+// getsAck pings the agent, and reports whether it acks in time. It works on any goroutine.
+func (p *peer) getsAck(a *agentProc, seq uint32, limit time.Duration) bool {
+	mark := p.mark()
+	p.sendTo(a.udpAddr(), p.ping(a, seq))
+	return process.Poll(limit, pollInterval/5, func() bool { return len(p.matching(mark, isAck(seq))) > 0 })
+}
+
+func ownStreamChecks() []check {
+	var checks []check
+	for _, c := range []struct {
+		name, with string
+		member     func(*peer) alive
+	}{
+		{"hung-member", "accepts streams and never replies", func(p *peer) alive {
+			x := p.t.peer("x")
+			x.setSilent(true, true)
+			x.follow(script{onStream: func(_ streamRequest, conn net.Conn) bool { return hang(conn) }})
+			return x.alive(1)
+		}},
+		{"silent-host", "neither accepts nor refuses connections", func(p *peer) alive {
+			x := p.silentMember("x", 1)
+			p.t.ignoreConnections(net.IP(x.Addr).String())
+			return x
+		}},
+	} {
+		checks = append(checks, check{"11.8", c.name + "-blocks-nothing", wire, inStreamLimits,
+			"The agent's own streams do not block it: it acks pings promptly while it probes and reconnects to a member that " + c.with + ".", func(t *trial) {
+				a, p := t.agent(wanProfile), t.peer("p1")
+				p.pushPull(a, true, nil, c.member(p).entry(stateAlive))
+				p.expectPromptAcks(a, 16*time.Second) // the first probe ends after 15 s at the latest
+				p.send(a, message(typeDead, failureReport{1, "x", p.name}))
+				p.expectPromptAcks(a, 34*time.Second) // the only failed member gets each reconnect
+			}})
+	}
+	return append(checks, check{"13.3", "stream-ping-blocks-nothing", wire, inStreamLimits,
+		"While its ping over a stream waits for the ack, the agent acks pings.", func(t *trial) {
+			a, p := t.cluster()
+			var numbers atomic.Uint32
+			// The peer replies only after the agent's ack, so a blocked agent suspects it.
+			p.follow(script{onStream: func(streamRequest, net.Conn) bool {
+				return !p.getsAck(a, numbers.Add(1), time.Second)
+			}})
+			p.setSilent(true, false)
+			t.timed(func() { p.expectNoSuspicion(a) })
+		}}, check{"15", "hung-push-pull-blocks-nothing", wire, inStreamLimits,
+		"If its periodic push/pull gets no reply, the agent acks pings meanwhile, closes the stream after the timeout, and starts another push/pull later.", func(t *trial) {
+			a, p := t.cluster()
+			var started, closed, acked atomic.Uint32
+			p.follow(script{onStream: func(r streamRequest, conn net.Conn) bool {
+				if !isPushPull(false)(r) {
+					return false
+				}
+				// A blocked agent acks only after the stream timeout of 1 s.
+				if p.getsAck(a, started.Add(1), 700*time.Millisecond) {
+					acked.Add(1)
+				}
+				if hang(conn) {
+					closed.Add(1)
+				}
+				return true
+			}})
+			t.timed(func() {
+				t.eventuallyIn(4*15*time.Second, "two push/pulls with Join false that the agent closes", func() (any, bool) {
+					return plain(fmt.Sprintf("%d started, %d closed", started.Load(), closed.Load())), closed.Load() >= 2
+				})
+				t.expect(acked.Load() > 0, "an ack while a push/pull waits for its reply", plain("acks only after the stream timeout"))
+			})
+		}})
+}
