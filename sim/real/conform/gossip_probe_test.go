@@ -134,9 +134,11 @@ var probeChecks = []check{
 			a, p, q := t.relayCluster() // with a third member, p1 has 18 s to refute
 			p.setSilent(true, true)
 			p.await("suspect", p.isAccused(typeSuspect))
-			p.refute(a)
-			p.resume()
-			t.timed(func() { t.expectNoVerdict(a, time.Now(), 20*time.Second, p, q) })
+			t.timed(func() {
+				p.refute(a)
+				p.resume()
+				t.expectNoVerdict(a, time.Now(), 20*time.Second, p, q)
+			})
 		}},
 	{"13.3", "helpers-are-asked", wire, inDetection,
 		"If a probe gets no ack, another member gets an indirect ping with the probe's SeqNo, its target and Nack.", func(t *trial) {
@@ -144,11 +146,13 @@ var probeChecks = []check{
 			q := t.peer("p2")
 			q.joinWithVersions(a, 1, 4, 2, 2, 5, 5) // the first version with nacks
 			p.setSilent(true, true)
-			m := q.await("an indirect ping about p1", isIndirectPingFor(p.name))
+			// An agent may also ask helpers outside probes, and need no nacks then.
+			m := q.await("an indirect ping about p1 with Nack", func(m received) bool {
+				return isIndirectPingFor(p.name)(m) && decodeAs[indirectPing](m.body).Nack
+			})
 			i := decodeAs[indirectPing](m.body)
 			t.equal("Target", net.IP(i.Target).String(), p.ip)
 			t.equal("Port", i.Port, uint16(7946))
-			t.equal("Nack", i.Nack, true)
 			t.equal("SourceNode", i.SourceNode, a.Node)
 			p.await("the ping of the same probe", func(m received) bool {
 				return m.kind == typePing && decodeAs[ping](m.body).SeqNo == i.SeqNo

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"testing"
 
@@ -105,6 +106,9 @@ func run(m *testing.M) (status int, err error) {
 	if err != nil { // go test -run may select checks that need no agent
 		fmt.Fprintln(os.Stderr, err)
 	}
+	// With a thread for each core, a check that decodes a large table would delay the acks of all
+	// peers, for seconds on a busy machine.
+	runtime.GOMAXPROCS(max(activeMax, runtime.NumCPU()))
 	status = m.Run()
 	stopShared()
 	summary := either(*levelList == "", summaryBySubject, summaryByLevel)

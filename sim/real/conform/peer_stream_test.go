@@ -312,7 +312,9 @@ func (p *peer) request(a *agentProc, m []byte) streamRequest {
 		raw = labelled(p.label, raw)
 	}
 	r, err := p.exchangeInTime(a, raw)
-	p.t.expect(err == nil, "a reply on the stream", answerText(r, err))
+	if err != nil { // answerText takes long for a large table
+		p.t.expect(false, "a reply on the stream", answerText(r, err))
+	}
 	return r
 }
 
@@ -350,7 +352,7 @@ func isTimeout(err error) bool {
 // pushPull exchanges states with the agent and returns its state.
 func (p *peer) pushPull(a *agentProc, join bool, user []byte, nodes ...nodeState) state {
 	r := p.request(a, pushPull(join, user, nodes...))
-	p.t.expect(r.kind == typePushPull, "a push/pull as reply", answerText(r, nil))
+	p.t.expect(r.kind == typePushPull, "a push/pull as reply", r)
 	s, err := parseState(r.body)
 	p.t.must(err, "parse the agent's state")
 	return s
