@@ -27,11 +27,16 @@ func (p *peer) expectPromptAcks(a *agentProc, d time.Duration) {
 	})
 }
 
-// getsAck pings the agent, and reports whether it acks in time. It works on any goroutine.
-func (p *peer) getsAck(a *agentProc, seq uint32, limit time.Duration) bool {
+// getsAckWhileOpen pings the agent, and reports whether it acks while it still waits for the reply
+// on a stream. A blocked agent first closes the stream. It works on any goroutine.
+func (p *peer) getsAckWhileOpen(a *agentProc, seq uint32, conn net.Conn) bool {
 	mark := p.mark()
 	p.sendTo(a.udpAddr(), p.ping(a, seq))
-	return process.Poll(limit, pollInterval/5, func() bool { return len(p.matching(mark, isAck(seq))) > 0 })
+	isAcked := process.Poll(2*time.Second, pollInterval/5, func() bool { return len(p.matching(mark, isAck(seq))) > 0 })
+	_ = conn.SetDeadline(time.Now().Add(pollInterval)) // a connection always takes a deadline
+	isOpen := !hang(conn)
+	_ = conn.SetDeadline(timeout())
+	return isAcked && isOpen
 }
 
 func ownStreamChecks() []check {
@@ -64,13 +69,17 @@ func ownStreamChecks() []check {
 	return append(checks, check{"13.3", "stream-ping-blocks-nothing", wire, inStreamLimits,
 		"While its ping over a stream waits for the ack, the agent acks pings.", func(t *trial) {
 			a, p := t.cluster()
-			var numbers atomic.Uint32
-			// The peer replies only after the agent's ack, so a blocked agent suspects it.
-			p.follow(script{onStream: func(streamRequest, net.Conn) bool {
-				return !p.getsAck(a, numbers.Add(1), time.Second)
+			var numbers, acked atomic.Uint32
+			p.follow(script{onStream: func(r streamRequest, conn net.Conn) bool {
+				if r.kind == typePing && p.getsAckWhileOpen(a, numbers.Add(1), conn) {
+					acked.Add(1)
+				}
+				return false
 			}})
 			p.setSilent(true, false)
-			t.timed(func() { p.expectNoSuspicion(a) })
+			t.eventuallyIn(2*replyTimeout, "acks during three pings over a stream", func() (any, bool) {
+				return plain(fmt.Sprintf("acks during %d of %d", acked.Load(), numbers.Load())), acked.Load() >= 3
+			})
 		}}, check{"15", "hung-push-pull-blocks-nothing", wire, inStreamLimits,
 		"If its periodic push/pull gets no reply, the agent acks pings meanwhile, closes the stream after the timeout, and starts another push/pull later.", func(t *trial) {
 			a, p := t.cluster()
@@ -79,8 +88,7 @@ func ownStreamChecks() []check {
 				if !isPushPull(false)(r) {
 					return false
 				}
-				// A blocked agent acks only after the stream timeout of 1 s.
-				if p.getsAck(a, started.Add(1), 700*time.Millisecond) {
+				if p.getsAckWhileOpen(a, started.Add(1), conn) {
 					acked.Add(1)
 				}
 				if hang(conn) {

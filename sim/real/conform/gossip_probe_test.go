@@ -107,8 +107,10 @@ var probeChecks = []check{
 			p.raiseIncarnation(a)
 			p.awaitPings(2) // earlier acks do not count for a later probe
 			p.setSilent(true, true)
-			m := p.await(fmt.Sprint("suspect with incarnation ", p.incarnation()), p.isAccused(typeSuspect))
-			t.hasFields(m.body, failureReport{p.incarnation(), p.name, a.Node})
+			m := p.awaitSince(p.mark(), "a suspect message about itself", isAbout(typeSuspect, p.name))
+			t.timed(func() { // after a late ack, a refuted message may still be queued
+				t.hasFields(m.body, failureReport{p.incarnation(), p.name, a.Node})
+			})
 		}},
 	{"13.3", "suspects-are-pinged-with-their-suspicion", dropIn, inChecks,
 		"A ping to a suspect shares its packet with the suspect message.", func(t *trial) {
