@@ -20,10 +20,7 @@ var ackChecks = []check{
 				}
 			}})
 			p.setSilent(true, true)
-			isSuspected := p.isAccused(typeSuspect)
-			t.eventually("a suspect message about p1", func() (any, bool) {
-				return plain(noMatch), len(p.matching(0, isSuspected))+len(helper.matching(0, isSuspected)) > 0
-			})
+			t.awaitAny("a suspect message about p1", p.isAccused(typeSuspect), p, helper)
 		}},
 	{"13.3", "other-stream-replies-are-no-ack", wire, inDetection,
 		"Over a stream, only an ack with its SeqNo ends a probe: an ack with another number, a nack, an error message or the ping itself does not.", func(t *trial) {

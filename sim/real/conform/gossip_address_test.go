@@ -29,8 +29,11 @@ func (t *trial) expectReached(a *agentProc, p, target *peer) {
 	target.await("a nack", isNack(4300))
 	target.awaitNewEvent(a, p)
 	target.setSilent(true, false)
-	target.awaitStream("a ping", isStream(typePing))
-	i := decodeAs[indirectPing](p.await("an indirect ping about "+target.name, isIndirectPingFor(target.name)).body)
+	var i indirectPing
+	t.timed(func() { // failed probes slow the agent down
+		target.awaitStream("a ping", isStream(typePing))
+		i = decodeAs[indirectPing](p.await("an indirect ping about "+target.name, isIndirectPingFor(target.name)).body)
+	})
 	t.equal("Target and Port", fmt.Sprint(net.IP(i.Target), i.Port), fmt.Sprint(net.IP(target.addr()), target.port))
 	for _, r := range target.streamsSince(0) {
 		t.expect(strings.Contains(r.layers, "encrypt") == (target.key != nil), "streams that are encrypted if the agent has a key", r)
@@ -71,19 +74,21 @@ func addressChecks() []check {
 		{"4.6", "unreachable-members-stop-nothing", wire, inEncoding,
 			"The agent stores a member with an IPv6 address unchanged, and keeps probing and gossiping although packets to that member or to a closed port fail.", func(t *trial) {
 				a, p := t.cluster()
-				v6, closed := p.alive(1), p.alive(1)
-				v6.Node, v6.Addr = "v6", net.IPv6loopback
-				// If this fails, the host has no IPv6, and the port belongs to no other program either.
-				if conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback}); err == nil {
-					defer conn.Close()
-					v6.Port = conn.LocalAddr().(*net.UDPAddr).AddrPort().Port()
-				}
-				closed.Node, closed.Addr = "closed", netIP(freeAddress(t))
-				p.send(a, message(typeAlive, v6), message(typeAlive, closed))
-				p.awaitEntry(a, "v6", "has the address ::1", func(n nodeState) bool { return slices.Equal(n.Addr, v6.Addr) })
-				p.awaitPingsSince(p.mark(), 3)
-				p.awaitEntry(a, "closed", "is not alive", func(n nodeState) bool { return n.State != stateAlive })
-				p.awaitNewEvent(a, p)
+				t.timed(func() { // failed probes slow the agent down
+					v6, closed := p.alive(1), p.alive(1)
+					v6.Node, v6.Addr = "v6", net.IPv6loopback
+					// If this fails, the host has no IPv6, and the port belongs to no other program either.
+					if conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback}); err == nil {
+						defer conn.Close()
+						v6.Port = conn.LocalAddr().(*net.UDPAddr).AddrPort().Port()
+					}
+					closed.Node, closed.Addr = "closed", netIP(freeAddress(t))
+					p.send(a, message(typeAlive, v6), message(typeAlive, closed))
+					p.awaitEntry(a, "v6", "has the address ::1", func(n nodeState) bool { return slices.Equal(n.Addr, v6.Addr) })
+					p.awaitPingsSince(p.mark(), 3)
+					p.awaitEntry(a, "closed", "is not alive", func(n nodeState) bool { return n.State != stateAlive })
+					p.awaitNewEvent(a, p)
+				})
 			}},
 		// HashiCorp Serf compares addresses byte for byte. That does no harm as long as no member
 		// changes the form, so the level wire can require no more than these two checks.

@@ -85,7 +85,7 @@ var formChecks = []check{
 			q.Payload, q.RelayFactor = []byte(x.name), 1
 			t.expectOldProfile("a vote", x.ask(a, q, "a vote", isAnswerOf).Payload)
 			x.setSilent(true, true)
-			x.await("a suspect message about itself", x.isAccused(typeSuspect))
+			t.awaitAny("a suspect message", x.isAccused(typeSuspect), p, x)
 			for _, m := range slices.Concat(p.since(0), x.since(0)) {
 				t.expectOldProfile(show(m), m.body)
 			}
@@ -121,8 +121,8 @@ var formChecks = []check{
 			a.awaitStatus("x", "alive")
 			p.send(a, message(typeSuspect, extended(failureReport{2, "x", p.name})))
 			p.awaitEntry(a, "x", "has incarnation 2", func(n nodeState) bool { return n.Incarnation == 2 })
-			p.send(a, message(typeDead, extended(failureReport{2, "x", "x"})))
-			a.awaitStatus("x", "left")
+			p.send(a, message(typeDead, extended(failureReport{3, "x", "x"})))
+			t.timed(func() { a.awaitStatus("x", "left") }) // the suspicion may end first
 		}},
 	{"3.2", "incarnations-have-32-bits", wire, inEncoding,
 		"Incarnations keep their values and their order beyond 8, 16 and 31 bits, for other members and for the agent.", func(t *trial) {

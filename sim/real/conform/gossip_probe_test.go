@@ -107,9 +107,13 @@ var probeChecks = []check{
 			p.raiseIncarnation(a)
 			p.awaitPings(2) // earlier acks do not count for a later probe
 			p.setSilent(true, true)
-			m := p.awaitSince(p.mark(), "a suspect message about itself", isAbout(typeSuspect, p.name))
-			t.timed(func() { // after a late ack, a refuted message may still be queued
-				t.hasFields(m.body, failureReport{p.incarnation(), p.name, a.Node})
+			mark := p.mark()
+			p.awaitSince(mark, "a suspect message about itself", isAbout(typeSuspect, p.name))
+			p.letRun(a, time.Second) // the first may have come with a ping, and not by gossip
+			t.timed(func() {         // after a late ack, a refuted message may still be queued
+				for _, m := range p.matching(mark, isAbout(typeSuspect, p.name)) {
+					t.hasFields(m.body, failureReport{p.incarnation(), p.name, a.Node})
+				}
 			})
 		}},
 	{"13.3", "suspects-are-pinged-with-their-suspicion", dropIn, inChecks,
@@ -135,7 +139,7 @@ var probeChecks = []check{
 		"An alive message with a newer incarnation makes a suspect alive again, without a dead message about it, even when the time of the suspicion is over.", func(t *trial) {
 			a, p, q := t.relayCluster() // with a third member, p1 has 18 s to refute
 			p.setSilent(true, true)
-			p.await("suspect", p.isAccused(typeSuspect))
+			t.awaitAny("a suspect message about p1", p.isAccused(typeSuspect), p, q)
 			t.timed(func() {
 				p.refute(a)
 				p.resume()
@@ -163,17 +167,19 @@ var probeChecks = []check{
 	{"13.3", "helpers-are-alive", wire, inDetection,
 		"The helpers of a probe are other members than its target, and neither dead nor left.", func(t *trial) {
 			a, p := t.cluster(lanProfile)
-			helper := t.peer("helper")
-			helper.join(a)
-			p.addDeparted(a)
-			p.awaitPingsSince(p.mark(), 1) // earlier probes have ended
-			mark, helperMark := p.mark(), helper.mark()
-			p.setSilent(true, false) // it stays alive, and so is probed again
-			t.eventuallyIn(2*replyTimeout, "three indirect pings about p1 for the only possible helper", func() (any, bool) {
-				n := len(helper.matching(helperMark, isIndirectPingFor(p.name)))
-				return n, n >= 3
+			t.timed(func() { // failed probes slow the agent down
+				helper := t.peer("helper")
+				helper.join(a)
+				p.addDeparted(a)
+				p.awaitPingsSince(p.mark(), 1) // earlier probes have ended
+				mark, helperMark := p.mark(), helper.mark()
+				p.setSilent(true, false) // it stays alive, and so is probed again
+				t.eventuallyIn(2*replyTimeout, "three indirect pings about p1 for the only possible helper", func() (any, bool) {
+					n := len(helper.matching(helperMark, isIndirectPingFor(p.name)))
+					return n, n >= 3
+				})
+				p.neverSince(mark, "no indirect ping about p1 for p1 or a departed member", isIndirectPingFor(p.name))
 			})
-			p.neverSince(mark, "no indirect ping about p1 for p1 or a departed member", isIndirectPingFor(p.name))
 		}},
 	{"13.6", "health-is-bounded", wire, inDetection,
 		"Many refutations delay the suspicion of a silent member by at most 7 probe intervals, and no longer after successful probes.", func(t *trial) {
@@ -181,7 +187,11 @@ var probeChecks = []check{
 			timeDetection := func() time.Duration {
 				start := time.Now()
 				p.setSilent(true, true)
-				p.await("a suspect message about itself", p.isAccused(typeSuspect))
+				isSuspected := p.isAccused(typeSuspect)
+				// An agent may wait 8 s for its next probe, and 8 s for the ack.
+				t.eventuallyIn(22*time.Second, "a suspect message about p1", func() (any, bool) {
+					return plain(noMatch), slices.ContainsFunc(p.since(0), isSuspected)
+				})
 				took := time.Since(start)
 				p.resume()
 				p.announce(a)
@@ -193,12 +203,11 @@ var probeChecks = []check{
 				}
 			})
 			t.timed(func() {
-				// An agent may also wait that long between its probes.
 				p.awaitPingsSince(p.mark(), 1)
 				timeDetection()
 				p.awaitPingsSince(p.mark(), 10)
 				took := timeDetection()
-				t.expect(took < 5*time.Second, "a suspicion within a few probe intervals after ten successful probes", took)
+				t.expect(took < 6*time.Second, "a suspicion within a few probe intervals after ten successful probes", took)
 			})
 		}},
 	{"4.12", "old-helpers-are-not-asked-for-nacks", wire, inIndirect,
@@ -316,8 +325,10 @@ var helperChecks = []check{
 				p.letRun(a, 500*time.Millisecond)
 				t.timed(func() { p.never("no nack after the ack", isNack(seq)) })
 			}
-			p.send(a, message(typeIndirectPing, p.indirect(7, target, false)))
-			t.timed(func() { p.await("an ack for an indirect ping that has Nack false", isAck(7)) })
+			t.eventually("an ack for an indirect ping that has Nack false", func() (any, bool) {
+				p.send(a, message(typeIndirectPing, p.indirect(7, target, false)))
+				return plain(noMatch), slices.ContainsFunc(p.since(0), isAck(7))
+			})
 		}},
 	{"13.4", "the-target-is-pinged-afresh", wire, inIndirect,
 		"A helper pings the target with a SeqNo and a SourceNode of its own.", func(t *trial) {

@@ -79,7 +79,7 @@ var suspicionChecks = []check{
 				start := time.Now()
 				p.suspect(a, x.name, x.incarnation(), "first", "second", "second", "first", "second")
 				p.send(a, message(typeSuspect, failureReport{1, x.name, "third"}))
-				p.suspect(a, y.name, 1, "fourth", "fifth")
+				p.suspect(a, y.name, 1, "fourth")
 				t.expectNoVerdict(a, start, 10500*time.Millisecond, p, x, y)
 			})
 		}},
@@ -118,7 +118,9 @@ var suspicionChecks = []check{
 			t.timed(func() { // after a late ack, the agent's own suspicion comes first
 				p.suspect(a, x.name, 1, "reporter")
 				x.setSilent(true, true)
-				x.await("a suspect message from the agent", isSuspectFrom(a.Node))
+				t.awaitAny("a suspect message about x from the agent", func(m received) bool {
+					return isSuspectFrom(a.Node)(m) && subject(m) == x.name
+				}, p, x)
 			})
 		}},
 	{"13.5", "small-clusters-need-no-confirmations", wire, inSuspicion,

@@ -33,7 +33,7 @@ func (p *peer) addInState(a *agentProc, state int, members ...alive) {
 	if state == stateDead { // an agent may take its time to check a member that was not suspect
 		steps = []int{stateAlive, stateSuspect, stateDead}
 	}
-	p.t.prepare("members become "+stateNames[state], func() {
+	reach := func() {
 		for _, step := range slices.Compact(steps) {
 			for _, x := range members {
 				p.send(a, reportOf(x, step, "first"))
@@ -47,7 +47,9 @@ func (p *peer) addInState(a *agentProc, state int, members ...alive) {
 				})
 			})
 		}
-	})
+	}
+	// After a delay, a silent member is dead before it can leave.
+	p.t.timed(func() { p.t.prepare("members become "+stateNames[state], reach) })
 }
 
 // addDeparted adds three dead members, and three that have left.

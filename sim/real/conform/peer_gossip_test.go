@@ -4,6 +4,7 @@ package conform
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -54,6 +55,14 @@ func (p *peer) expectGossip(a *agentProc, messages ...[]byte) {
 			return seen[string(m)]
 		})
 	}
+}
+
+// awaitAny waits until one of the peers has received a matching message. Gossip goes to random
+// members, and can miss a single one.
+func (t *trial) awaitAny(expected string, accept func(received) bool, peers ...*peer) {
+	t.eventually(expected, func() (any, bool) {
+		return plain(noMatch), slices.ContainsFunc(peers, func(p *peer) bool { return slices.ContainsFunc(p.since(0), accept) })
+	})
 }
 
 // awaitQuiet waits until the agent has sent no matching message for several gossip intervals.

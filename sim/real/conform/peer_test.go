@@ -63,6 +63,7 @@ func (t *trial) open(p *peer) *peer {
 	var err error
 	p.udp, err = net.ListenPacket("udp", at)
 	t.must(err, "open the peer's packet socket")
+	t.must(p.udp.(*net.UDPConn).SetReadBuffer(4<<20), "enlarge the peer's socket buffer")
 	p.tcp, err = net.Listen("tcp", at)
 	t.must(err, "open the peer's stream socket")
 	var running sync.WaitGroup
@@ -326,12 +327,20 @@ func (p *peer) letPass(a *agentProc, deadline time.Time) {
 	p.letRun(a, 250*time.Millisecond)
 }
 
-// roundTrip is fence with a sequence number that the check has not used.
+// roundTrip is fence with a sequence number that the check has not used. It repeats its ping,
+// because a burst of gossip can fill the peer's socket buffer.
 func (p *peer) roundTrip(a *agentProc) {
 	mark := p.mark()
 	seq := uint32(100000 + mark)
-	p.send(a, message(typePing, ping{SeqNo: seq, Node: a.Node})) // a lone agent may join a sender with a name
-	p.awaitSince(mark, fmt.Sprintf("an ack with sequence number %d", seq), isAck(seq))
+	var sent time.Time
+	isAcked := p.t.poll(replyTimeout, pollInterval/10, "an ack", func() bool {
+		if time.Since(sent) > 2*time.Second {
+			p.send(a, message(typePing, ping{SeqNo: seq, Node: a.Node})) // a lone agent may join a sender with a name
+			sent = time.Now()
+		}
+		return slices.ContainsFunc(p.since(mark), isAck(seq))
+	})
+	p.t.expect(isAcked, fmt.Sprintf("%s receives an ack with sequence number %d within %s", p.name, seq, replyTimeout), plain(noMatch))
 }
 
 // never fails the check if a matching message was received.

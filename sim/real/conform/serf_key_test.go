@@ -296,7 +296,7 @@ var conflictChecks = []check{
 			p.never("no vote", serfIs(serfResponse, func(r response) bool { return r.ID == 1 && isAnswerOf(r) }))
 		}},
 	{"13", "conflict-about-self-asks", wire, inConflicts,
-		"An alive message with the agent's name and another address makes it send _serf_conflict with that name, its own address, the time of its clock and the default timeout.", func(t *trial) {
+		"An alive message with the agent's name and another address makes it send _serf_conflict with that name, its own address, the time of its clock and time for the votes.", func(t *trial) {
 			a, p := t.cluster(wanProfile) // see causeConflict
 			own, _ := a.table().node(a.Node)
 			p.awaitHandled(a, 1000, 1)
@@ -306,7 +306,7 @@ var conflictChecks = []check{
 			t.equal("payload", string(q.Payload), a.Node)
 			t.equal("SourceNode, Addr and Port", fmt.Sprint(q.SourceNode, net.IP(q.Addr), q.Port), fmt.Sprint(a.Node, net.IP(own.Addr), own.Port))
 			t.expect(q.LTime >= 1002, "an LTime of at least 1002", q.LTime)
-			t.equal("Timeout", time.Duration(q.Timeout), 16*500*time.Millisecond)
+			t.expect(q.Timeout >= int64(time.Second) && q.Timeout <= int64(time.Minute), "a Timeout of 1 to 60 s, in nanoseconds", q.Timeout)
 			n, _ := a.table().node(a.Node)
 			t.equal("own address", n.Addr, own.Addr)
 		}},

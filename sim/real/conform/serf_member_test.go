@@ -258,23 +258,25 @@ var intentChecks = []check{
 	{"6.5", "intents-are-ordered-by-member", wire, inIntents,
 		"Only the last intent about the same member makes an intent stale: one far behind the clock is applied and gossiped, and the latest decides between left and failed.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, user(serfJoin, joinIntent{20000, p.name}))
-			a.awaitIntent(p.name, 20000)
-			for _, name := range []string{"stays", "leaves"} {
-				p.send(a, message(typeAlive, p.liveMember(name, 1)))
-				a.awaitStatus(name, "alive")
-			}
-			p.expectGossip(a, user(serfLeave, leaveIntent{LTime: 10, Node: "stays"}), user(serfJoin, joinIntent{10, "leaves"}))
-			p.expectGossip(a, user(serfJoin, joinIntent{11, "stays"}), user(serfLeave, leaveIntent{LTime: 11, Node: "leaves"}))
-			p.expectNoGossip(a, "older intents", user(serfLeave, leaveIntent{LTime: 9, Node: "stays"}), user(serfJoin, joinIntent{9, "leaves"}))
-			a.awaitIntent("stays", 11)
-			a.awaitIntent("leaves", 11)
-			m, _ := a.member("leaves")
-			t.equal("status of a member that has only announced its leave", m.Status, "alive")
-			p.stopAckingOthers()
-			p.send(a, message(typeDead, failureReport{1, "leaves", p.name}))
-			p.expectFailure(a, "stays", 1)
-			a.awaitLeft("leaves")
+			t.timed(func() { // after a late ack, a member that does not refute fails
+				p.send(a, user(serfJoin, joinIntent{20000, p.name}))
+				a.awaitIntent(p.name, 20000)
+				for _, name := range []string{"stays", "leaves"} {
+					p.send(a, message(typeAlive, p.liveMember(name, 1)))
+					a.awaitStatus(name, "alive")
+				}
+				p.expectGossip(a, user(serfLeave, leaveIntent{LTime: 10, Node: "stays"}), user(serfJoin, joinIntent{10, "leaves"}))
+				p.expectGossip(a, user(serfJoin, joinIntent{11, "stays"}), user(serfLeave, leaveIntent{LTime: 11, Node: "leaves"}))
+				p.expectNoGossip(a, "older intents", user(serfLeave, leaveIntent{LTime: 9, Node: "stays"}), user(serfJoin, joinIntent{9, "leaves"}))
+				a.awaitIntent("stays", 11)
+				a.awaitIntent("leaves", 11)
+				m, _ := a.member("leaves")
+				t.equal("status of a member that has only announced its leave", m.Status, "alive")
+				p.stopAckingOthers()
+				p.send(a, message(typeDead, failureReport{1, "leaves", p.name}))
+				p.expectFailure(a, "stays", 1)
+				a.awaitLeft("leaves")
+			})
 		}},
 	{"6.5", "older-intents-leave-the-departed-alone", wire, inIntents,
 		"A failed member stays failed after an older leave intent, even with Prune, and a left member stays left after an older join intent.", func(t *trial) {
@@ -313,30 +315,32 @@ var intentChecks = []check{
 	{"6.5", "latest-early-intent-is-kept", wire, inIntents,
 		"For each of 150 unknown members, the agent keeps the latest intent, in whichever order they arrive, and applies it when a push/pull brings the member.", func(t *trial) {
 			a, p := t.cluster()
-			var first, second [][]byte
-			for i := range 150 {
-				name := fmt.Sprint("m", i)
-				older, newer := user(serfJoin, joinIntent{10, name}), user(serfLeave, leaveIntent{LTime: 20, Node: name})
-				if i%4 >= 2 {
-					older, newer = user(serfLeave, leaveIntent{LTime: 10, Node: name}), user(serfJoin, joinIntent{20, name})
+			t.timed(func() { // after a late ack, a member that does not refute fails
+				var first, second [][]byte
+				for i := range 150 {
+					name := fmt.Sprint("m", i)
+					older, newer := user(serfJoin, joinIntent{10, name}), user(serfLeave, leaveIntent{LTime: 20, Node: name})
+					if i%4 >= 2 {
+						older, newer = user(serfLeave, leaveIntent{LTime: 10, Node: name}), user(serfJoin, joinIntent{20, name})
+					}
+					first, second = append(first, either(i%2 == 0, older, newer)), append(second, either(i%2 == 0, newer, older))
 				}
-				first, second = append(first, either(i%2 == 0, older, newer)), append(second, either(i%2 == 0, newer, older))
-			}
-			for i, intents := range [][][]byte{first, second} {
-				p.sendAll(a, intents...)
-				p.awaitHandled(a, uint64(5+2*i), uint32(1+2*i))
-			}
-			p.addCrowd(a, 150)
-			t.eventually("the time 20 in StatusLTimes for each of these members", func() (any, bool) {
-				others := a.userState().StatusLTimes
-				n := len(others)
-				maps.DeleteFunc(others, func(_ string, ltime uint64) bool { return ltime == 20 })
-				return others, n-len(others) == 150
+				for i, intents := range [][][]byte{first, second} {
+					p.sendAll(a, intents...)
+					p.awaitHandled(a, uint64(5+2*i), uint32(1+2*i))
+				}
+				p.addCrowd(a, 150)
+				t.eventually("the time 20 in StatusLTimes for each of these members", func() (any, bool) {
+					others := a.userState().StatusLTimes
+					n := len(others)
+					maps.DeleteFunc(others, func(_ string, ltime uint64) bool { return ltime == 20 })
+					return others, n-len(others) == 150
+				})
+				p.stopAckingOthers()
+				p.send(a, message(typeDead, failureReport{1, "m1", p.name}))
+				p.expectFailure(a, "m3", 1)
+				a.awaitLeft("m1")
 			})
-			p.stopAckingOthers()
-			p.send(a, message(typeDead, failureReport{1, "m1", p.name}))
-			p.expectFailure(a, "m3", 1)
-			a.awaitLeft("m1")
 		}},
 	{"6.6", "join-intent-is-passed-on", wire, inSerfMessages,
 		"A new join intent is gossiped on byte for byte, but a repeated one is not, even if its member is unknown.", func(t *trial) {
