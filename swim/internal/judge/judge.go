@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"serf/broadcast"
 	"serf/swim/internal/effect"
 	"serf/swim/internal/env"
 	"serf/swim/internal/gossip"
@@ -32,6 +33,7 @@ type Config struct {
 	GossipToTheDeadTime, DeadNodeReclaimTime                         time.Duration
 	SuspicionMult, SuspicionMaxTimeoutMult, MembersMax, NameBytesMax int
 	VerifyDepartures, ChecksSuspects, NoConfirmations                bool
+	RoundedSuspicion                                                 bool
 	Ports                                                            wire.PortRule
 	CIDRsAllowed                                                     []netip.Prefix
 	Admit                                                            func(*table.Info) error
@@ -47,6 +49,9 @@ func (c *Config) allowed(a netip.Addr) bool {
 func (c *Config) suspicionMin(members int) time.Duration {
 	if c.ToleratedPause > 0 {
 		return c.ToleratedPause
+	}
+	if c.RoundedSuspicion {
+		return time.Duration(broadcast.TransmitLimit(c.SuspicionMult, members)) * c.ProbeInterval
 	}
 	return lifeguard.MinTimeout(c.SuspicionMult, members, c.ProbeInterval)
 }

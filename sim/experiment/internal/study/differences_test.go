@@ -88,7 +88,7 @@ func TestCauseOfSlowerSpread(t *testing.T) {
 func TestCauseOfOtherGroupSizes(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	left := func(what string, pause time.Duration, change func(*membership.Config)) float64 {
+	left := func(what string, pause time.Duration, change func(*membership.Config)) (mean, low, high float64) {
 		end := lossyEnd - (lossyMembers-1)*(lossyPause-pause) // equally long after the last join
 		var sizes report.Sample
 		for k := range 200 {
@@ -101,22 +101,21 @@ func TestCauseOfOtherGroupSizes(t *testing.T) {
 		slices.Sort(sizes.Values)
 		t.Logf("%s, joins every %v: %.1f members after %v; %v to %v in 95 %% of the runs",
 			what, pause, sizes.Mean(), end, sizes.Values[5], sizes.Values[194])
-		return sizes.Mean()
+		return sizes.Mean(), sizes.Values[5], sizes.Values[194]
 	}
-	timeout := func(mult int) func(*membership.Config) {
-		return func(c *membership.Config) { c.Swim.SuspicionMult = mult }
+	paper, low, high := left("the paper's values", lossyPause, func(*membership.Config) {})
+	if low > 12 || high < 13 {
+		t.Error("want the 12 members of the paper within the range of single runs")
 	}
-	none := func(c *membership.Config) { c.Swim.Variant.NoSuspicion = true }
-	short, medium := left("3·log10(n) periods", lossyPause, timeout(3)), left("4·log10(n) periods", lossyPause, timeout(4))
-	long := left("3·ln(n) periods", lossyPause, timeout(7))
-	if short > 10 || math.Abs(medium-12) > 2 || long < 14 {
-		t.Error("want about the 12 members of the paper with a timeout between its two readings")
+	if unrounded, _, _ := left("the agent's formulas", lossyPause, agentFormulas(3)); unrounded > paper-1 {
+		t.Error("want fewer members without the paper's rounding")
 	}
-	slow, fast := left("no suspicion", lossyPause, none), left("no suspicion", lossyPause/2, none)
+	slow, _, _ := left("no suspicion", lossyPause, withoutSuspicion)
+	fast, _, _ := left("no suspicion", lossyPause/2, withoutSuspicion)
 	if slow > 2.5 || math.Abs(fast-4) > 1 {
 		t.Error("want about the 4 members of the paper only with faster joins")
 	}
-	if both := left("3·log10(n) periods", lossyPause/2, timeout(3)); both < short+1 || math.Abs(both-12) > 2 {
+	if both, _, _ := left("the paper's values", lossyPause/2, func(*membership.Config) {}); both < paper+1 || math.Abs(both-12) > 2 {
 		t.Error("want about the 12 members of the paper after faster joins with suspicions, too")
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 var serfStudy = Study{
-	Name: "serf", Synopsis: "Serf's defaults: delivery of events compared with its convergence simulator, and detection of crashes compared with the sum of the timeouts",
+	Name: "serf", Synopsis: "Serf's defaults: delivery of events compared with its convergence simulator, and detection of silent hosts compared with the sum of the timeouts",
 	RunsMax: 100_000, plan: planSerf,
 }
 
@@ -28,8 +28,8 @@ var (
 
 func planSerf(s Setup) *work {
 	events, crashes := s.runs(20, 100), s.runs(400, 2000)
-	r := &report.Report{Name: "serf", Title: "Delivery of events and detection of crashes in Serf"}
-	r.Setting = fmt.Sprintf("profile lan, no loss, latency 0.2 ms to 0.8 ms; %d events and %d crashes with each size; seed %d", events, crashes, s.Seed)
+	r := &report.Report{Name: "serf", Title: "Delivery of events and detection of silent hosts in Serf"}
+	r.Setting = fmt.Sprintf("profile lan, no loss, latency 0.2 ms to 0.8 ms; %d events and %d silent hosts with each size; seed %d", events, crashes, s.Seed)
 	c := s.Settings.Tuned(membership.DefaultLAN())
 	var spreads []*serfEvents
 	var failures []*serfCrashes
@@ -57,7 +57,7 @@ func planSerf(s Setup) *work {
 	r.Notes = append(r.Notes,
 		"By default, members gossip a new event immediately if their last gossip round was long ago, so the first rounds take only the latency of the network. With \"periodic "+
 			"gossip only\", members gossip every 200 ms, as the model assumes.",
-		"In clusters of up to 33 members, the member with the oldest contact is probed first. A crashed member is therefore probed earlier than the model expects.",
+		"In clusters of up to 33 members, the member with the oldest contact is probed first. A silent host is therefore probed earlier than the model expects.",
 		"The model assumes the minimum suspicion timeout, which requires enough confirmations by other members.")
 	return &work{jobs, func() *report.Report {
 		for _, f := range spreads {
@@ -192,7 +192,7 @@ type serfCrashes struct {
 // marked each of them failed.
 func (f *serfCrashes) run(ctx context.Context, seed uint64, count int) (first report.Sample, err error) {
 	c := f.config
-	c.Swim.RestartGrace = 0 // the model has only suspicion timeouts
+	c.Swim.RestartGrace = 0 // refused connections then count as silence, which is all that the model has
 	w, err := joinedWorld(ctx, seed, f.nodes, c)
 	if err != nil {
 		return first, err
@@ -260,12 +260,12 @@ func (f *serfCrashes) figures(r *report.Report) {
 	of := fmt.Sprintf("%d members: ", f.nodes)
 	r.Figures = append(r.Figures,
 		all.Figure(fmt.Sprintf("from a crash to the first member-failed among %d", f.nodes), "s").
-			As(fmt.Sprintf("first_report_%d", f.nodes), of+"from a crash until the first member reports it").Expect(f.fixed()+probe, source))
+			As(fmt.Sprintf("first_report_%d", f.nodes), of+"until the first member reports a silent host").Expect(f.fixed()+probe, source))
 	for _, q := range []float64{0.1, 0.5, 0.9} {
 		r.Figures = append(r.Figures, report.Figure{Name: fmt.Sprintf("quantile %g of it among %d", q, f.nodes), Value: all.Quantile(q), Unit: "s"}.
-			As(fmt.Sprintf("first_report_p%.0f_%d", 100*q, f.nodes), fmt.Sprintf("%sthe same for %.0f %% of crashes", of, 100*q)).
+			As(fmt.Sprintf("first_report_p%.0f_%d", 100*q, f.nodes), fmt.Sprintf("%sthe same for %.0f %% of these hosts", of, 100*q)).
 			Expect(f.fixed()-math.Log(1-q)*probe, source))
 	}
 	r.Distributions = append(r.Distributions, all.Distribution(fmt.Sprintf("From a crash to the first member-failed among %d", f.nodes), "s", len(all.Values)).
-		As(fmt.Sprintf("from_a_crash_to_the_first_member_failed_among_%d", f.nodes), fmt.Sprintf("From a crash until the first of %d members reports it", f.nodes)))
+		As(fmt.Sprintf("from_a_crash_to_the_first_member_failed_among_%d", f.nodes), fmt.Sprintf("Until the first of %d members reports a silent host", f.nodes)))
 }

@@ -45,8 +45,8 @@ func planSWIM(s Setup) *work {
 	r := &report.Report{Name: "swim", Title: "SWIM as published in 2002"}
 	crashes := s.runs(4000, 16000)
 	updates, groups := max(5, crashes/200), max(5, crashes/40)
-	r.Setting = fmt.Sprintf("protocol period %v, one indirect ping, suspicion timeout 3·ln(n) periods, updates only in pings and acks; "+
-		"%d crashes and %d updates with each size, %d groups with packet loss; seed %d", swimPeriod, crashes, updates, groups, s.Seed)
+	r.Setting = fmt.Sprintf("protocol period %v, one indirect ping, updates only in pings and acks; "+
+		"%d silent hosts and %d updates with each size, %d groups with packet loss; seed %d", swimPeriod, crashes, updates, groups, s.Seed)
 	var jobs []job
 	sizes := make([]swimSize, 0, len(swimSizes))
 	for _, n := range s.sizes(swimSizes...) {
@@ -88,7 +88,7 @@ func swimFigures(r *report.Report, sizes []swimSize) {
 		}
 		if len(periods.Values) > 0 {
 			r.Figures = append(r.Figures, periods.Figure(fmt.Sprintf("first detection of a crash among %d", f.nodes), "periods").
-				As(fmt.Sprintf("detection_%d", f.nodes), fmt.Sprintf("%d members: from a crash until the first probe fails", f.nodes)).
+				As(fmt.Sprintf("detection_%d", f.nodes), fmt.Sprintf("%d members: until the first probe of a silent host fails", f.nodes)).
 				Expect(firstDetection(f.nodes, f.victims()), "probes in random order; e/(e-1) = 1.582 in large groups, SWIM §3.1"))
 		}
 	}
@@ -123,11 +123,12 @@ func swimFigures(r *report.Report, sizes []swimSize) {
 			report.Figure{Name: "the share of that time's variance that log n explains", Value: share}.
 				As("update_half_r2", "coefficient of determination (R²) of this fit"))
 	}
-	r.Charts = append(r.Charts, swimChart(r, sizes, "detection", "From a crash until the first probe fails"),
+	r.Charts = append(r.Charts, swimChart(r, sizes, "detection", "Until the first probe of a silent host fails"),
 		swimChart(r, sizes, "update_half", "From an update until half of the members have it"))
 	r.Notes = append(r.Notes,
 		"The analysis in the SWIM paper assumes large groups in which each probe goes to a random member. Here, as in SWIM §4.3, each member probes all others once in "+
-			"random order, and then starts again. Small groups therefore detect a crash earlier. The expected values include this effect.")
+			"random order, and then starts again. Small groups therefore detect a silent host earlier. The expected values include this effect.",
+		"The analysis of updates assumes no transmit limit. To approximate that, they are sent 4·⌈log10(n+1)⌉ times; the experiment with packet loss has the paper's factor 3.")
 }
 
 // swimChart draws the figures with a key and their expected values over the cluster size.
@@ -179,7 +180,11 @@ func firstDetection(nodes, crashed int) float64 {
 // infect measures how many protocol periods updates take to spread, and the packets that members
 // send in an idle cluster.
 func (f *swimSize) infect(ctx context.Context, seed uint64, updates int) error {
-	w, err := joinedWorld(ctx, seed, f.nodes, swim2002())
+	c := swim2002()
+	// The expected values come from an analysis without a transmit limit. With the paper's limit,
+	// updates in small groups would often end before all members have them.
+	c.Swim.RetransmitMult = agentRetransmitMult
+	w, err := joinedWorld(ctx, seed, f.nodes, c)
 	if err != nil {
 		return err
 	}

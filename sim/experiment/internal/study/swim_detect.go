@@ -69,6 +69,7 @@ func watchedGroup(ctx context.Context, seed uint64, nodes int, first map[int]tim
 	c := swim2002()
 	// Victims must learn that they are suspected, and all members must receive their refutations.
 	c.Swim.SuspicionMult, c.Swim.Variant.NoBuddy, c.Swim.RetransmitMult = 60, false, 16
+	c.Swim.Variant.RoundedSuspicion = false
 	w, err := joinedWorld(ctx, seed, nodes, c)
 	if err != nil {
 		return nil, err

@@ -25,20 +25,57 @@ const (
 
 // lossyVariant is one configuration of the experiment.
 type lossyVariant struct {
-	name      string // in names of figures and runs, which must not change
-	key, text string // of its figure
-	published float64
+	name      string  // in names of figures and runs, which must not change
+	key, text string  // of its figure
+	published float64 // 0 if the paper has no such configuration
 	change    func(c *membership.Config)
+	paper     *lossyVariant // the same with the paper's values, which each run also measures; can be nil
 }
 
+// lossyVariants lists the configurations that have runs of their own. Files of sweeps store the
+// number of runs, so another entry would make the existing files unreadable.
 var lossyVariants = []lossyVariant{
-	{"suspicion of 3·ln(n) periods", "loss_ln", "suspicion timeout 3·ln(n) periods", 12, func(*membership.Config) {}},
-	{"suspicion of 3·log10(n) periods", "loss_log10", "suspicion timeout 3·log10(n) periods", 12, func(c *membership.Config) { c.Swim.SuspicionMult = 3 }},
-	{"no suspicion", "loss_no_suspicion", "no suspicion", 4, func(c *membership.Config) { c.Swim.Variant.NoSuspicion = true }},
-	{"no suspicion, news told once", "loss_no_suspicion_once", "no suspicion, each update sent once", 2, func(c *membership.Config) {
-		c.Swim.Variant.NoSuspicion, c.Swim.RetransmitMult = true, 0
-	}},
+	{
+		name: "suspicion of 3·ln(n) periods", key: "loss_ln", text: "agent's transmit limit, suspicion timeout 3·ln(n) periods",
+		change: agentFormulas(7), // 3·ln(10) is 6.9
+	},
+	{
+		name: "suspicion of 3·log10(n) periods", key: "loss_log10", text: "agent's transmit limit, suspicion timeout 3·log10(n) periods",
+		change: agentFormulas(3),
+		paper: &lossyVariant{
+			name: "paper's values", key: "loss_paper", text: "paper's transmit limit and suspicion timeout",
+			published: 12, change: func(*membership.Config) {},
+		},
+	},
+	{
+		name: "no suspicion", key: "loss_no_suspicion", text: "agent's transmit limit, no suspicion",
+		change: func(c *membership.Config) {
+			c.Swim.Variant.NoSuspicion, c.Swim.RetransmitMult = true, agentRetransmitMult
+		},
+		paper: &lossyVariant{
+			name: "paper's values, no suspicion", key: "loss_paper_no_suspicion", text: "paper's transmit limit, no suspicion",
+			published: 4, change: withoutSuspicion,
+		},
+	},
+	{
+		name: "no suspicion, news told once", key: "loss_no_suspicion_once", text: "no suspicion, each update sent once",
+		published: 2, change: func(c *membership.Config) { c.Swim.Variant.NoSuspicion, c.Swim.RetransmitMult = true, 0 },
+	},
 }
+
+// agentRetransmitMult is the factor of the transmit limit in the profile lan.
+const agentRetransmitMult = 4
+
+// agentFormulas returns a change to the agent's transmit limit, and to its suspicion timeout, which
+// is not rounded.
+func agentFormulas(suspicionMult int) func(*membership.Config) {
+	return func(c *membership.Config) {
+		s := &c.Swim
+		s.SuspicionMult, s.RetransmitMult, s.Variant.RoundedSuspicion = suspicionMult, agentRetransmitMult, false
+	}
+}
+
+func withoutSuspicion(c *membership.Config) { c.Swim.Variant.NoSuspicion = true }
 
 // lossyGroups holds the runs of the experiment.
 type lossyGroups struct {
@@ -50,7 +87,9 @@ type lossyGroups struct {
 // lossyRun is the result of one run.
 type lossyRun struct {
 	Left float64 `json:"left"` // number of members that are still up at the end
-	Done bool    `json:"done"`
+	// Paper is Left for lossyVariant.paper. The files of earlier versions lack it.
+	Paper *float64 `json:"paper,omitempty"`
+	Done  bool     `json:"done"`
 }
 
 func newLossyGroups(seed uint64, runs int) *lossyGroups {
@@ -65,9 +104,7 @@ func (g *lossyGroups) jobs() (jobs []job) {
 	for v := range lossyVariants {
 		for k := range g.runs {
 			jobs = append(jobs, job{"groups that lose packets, " + lossyVariants[v].name, 200, func(ctx context.Context) (err error) {
-				f := &g.found[v][k]
-				f.Left, err = lossyGroup(ctx, sim.Mix(g.seed, 3, v, k), lossyVariants[v].change, lossyPause, lossyEnd)
-				f.Done = err == nil
+				g.found[v][k], err = lossyVariants[v].run(ctx, sim.Mix(g.seed, 3, v, k))
 				return err
 			}, &g.found[v][k]})
 		}
@@ -75,22 +112,48 @@ func (g *lossyGroups) jobs() (jobs []job) {
 	return jobs
 }
 
+func (v *lossyVariant) run(ctx context.Context, seed uint64) (r lossyRun, err error) {
+	r.Left, err = lossyGroup(ctx, seed, v.change, lossyPause, lossyEnd)
+	if err == nil && v.paper != nil {
+		r.Paper = new(float64)
+		*r.Paper, err = lossyGroup(ctx, seed, v.paper.change, lossyPause, lossyEnd)
+	}
+	r.Done = err == nil
+	return r, err
+}
+
+// addFigure adds the mean of the group sizes to r, unless there are none.
+func (v *lossyVariant) addFigure(r *report.Report, sizes report.Sample) {
+	if len(sizes.Values) == 0 {
+		return
+	}
+	f := sizes.Figure(fmt.Sprintf("members of %d left after %v with 10 %% loss: %s", lossyMembers, lossyEnd, v.name), "").
+		As(v.key, fmt.Sprintf("10 %% loss, %s: members of %d that are up after %v", v.text, lossyMembers, lossyEnd))
+	if v.published > 0 {
+		f = f.Expect(v.published, "SWIM §5")
+	}
+	r.Figures = append(r.Figures, f)
+}
+
 func (g *lossyGroups) figures(r *report.Report) {
 	for v, variant := range lossyVariants {
-		var sizes report.Sample
+		var sizes, paper report.Sample
 		for _, f := range g.found[v] {
 			if f.Done {
 				sizes.Add(f.Left)
 			}
+			if f.Done && f.Paper != nil {
+				paper.Add(*f.Paper)
+			}
 		}
-		if len(sizes.Values) > 0 {
-			r.Figures = append(r.Figures, sizes.Figure(fmt.Sprintf("members of %d left after %v with 10 %% loss: %s", lossyMembers, lossyEnd, variant.name), "").
-				As(variant.key, fmt.Sprintf("10 %% loss, %s: members of %d that are up after %v", variant.text, lossyMembers, lossyEnd)).
-				Expect(variant.published, "SWIM §5"))
+		variant.addFigure(r, sizes)
+		if variant.paper != nil {
+			variant.paper.addFigure(r, paper)
 		}
 	}
 	r.Notes = append(r.Notes, fmt.Sprintf("With packet loss, one member joins every %v, and stops as soon as any member marks it as failed. The SWIM paper does not state the time "+
-		"between joins. Its basic protocol announces failures by multicast, which is not simulated; the last variant sends each update once instead.", lossyPause))
+		"between joins. Its basic protocol announces failures by multicast, which is not simulated; one variant sends each update once instead.", lossyPause),
+		"The paper's transmit limit is taken to be 3·⌈log10(n+1)⌉, and its suspicion timeout to be as many periods. The agent's transmit limit is 4·⌈log10(n+1)⌉.")
 }
 
 // lossyGroup runs the experiment once and returns the number of members that are still up at the

@@ -95,15 +95,16 @@ func HashiCorpConfig(profile string) membership.Config {
 const swimPeriod = 2 * time.Second
 
 // swim2002 returns the configuration of SWIM as published. Updates are sent only with pings and
-// acks, one member is asked for an indirect ping, and streams are used only to join. Suspicions
-// last 3·ln(n) periods; a SuspicionMult of 7 is close to it, because 3·ln(10) is 6.9.
+// acks, one member is asked for an indirect ping, and streams are used only to join. Each update
+// is sent 3·⌈log(n+1)⌉ times, and a suspicion lasts as many periods. The base 10 is an assumption.
 func swim2002() membership.Config {
 	c := plainLAN()
 	s := &c.Swim
 	s.ProbeInterval, s.ProbeTimeout, s.IndirectChecks = swimPeriod, swimPeriod/4, 1
 	s.GossipInterval, s.PushPullInterval, s.DisableStreamPings = 0, 0, true
-	s.SuspicionMult, s.SuspicionMaxTimeoutMult, s.AwarenessMaxMultiplier = 7, 1, 1
-	s.Variant = swim.Variant{NoConfirmations: true, NoBuddy: true, StrangersEqual: true, RefutationsEqual: true,
+	s.SuspicionMult, s.SuspicionMaxTimeoutMult, s.AwarenessMaxMultiplier = 3, 1, 1
+	s.RetransmitMult = 3
+	s.Variant = swim.Variant{RoundedSuspicion: true, NoConfirmations: true, NoBuddy: true, StrangersEqual: true, RefutationsEqual: true,
 		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true, TrustLate: true}
 	return c
 }

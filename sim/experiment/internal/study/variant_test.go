@@ -1,8 +1,17 @@
 package study
 
 import (
+	"cmp"
+	"maps"
 	"testing"
+	"time"
 
+	"serf/sim/experiment/internal/harness"
+	"serf/sim/experiment/internal/report"
+
+	"serf/broadcast"
+	"serf/eventbus"
+	"serf/membership"
 	"serf/swim"
 )
 
@@ -48,5 +57,50 @@ func TestVariantsFollowTheirPublications(t *testing.T) {
 				t.Errorf("%s as in %s does not have the common settings", v.name, f)
 			}
 		}
+	}
+}
+
+// With 3·⌈log10(n+1)⌉, a suspicion lasts 3 periods among up to 9 members, and 6 among 10 to 99.
+func TestSWIMHasThePapersTimeoutAndTransmitLimit(t *testing.T) {
+	for members, want := range map[int]time.Duration{9: 3 * swimPeriod, 10: 6 * swimPeriod, 17: 6 * swimPeriod} {
+		w, err := joinedWorld(t.Context(), 1, members, swim2002())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var suspected, failed time.Duration
+		w.Observe = func(_ int, e *membership.Effect) {
+			if e.Kind == membership.EffectNotice && e.Notice.Kind == membership.NoticeSwim && e.Notice.Swim.Kind == swim.EventProbeFailed {
+				suspected = cmp.Or(suspected, w.Now())
+			}
+			if what, _ := harness.MemberEvent(w, e); what == eventbus.MemberFailed {
+				failed = cmp.Or(failed, w.Now())
+			}
+		}
+		w.PowerOff(1, time.Hour)
+		w.Run(40 * swimPeriod)
+		if got := failed - suspected; got != want {
+			t.Errorf("among %d members, the suspicion lasts %v, want %v", members, got, want)
+		}
+	}
+	if got := broadcast.TransmitLimit(swim2002().Swim.RetransmitMult, lossyMembers); got != 6 {
+		t.Errorf("an update is sent %d times among %d members, want 6", got, lossyMembers)
+	}
+}
+
+func TestOnlyThePapersValuesAreComparedWithThePaper(t *testing.T) {
+	g, r := newLossyGroups(1, 1), &report.Report{}
+	for _, j := range g.jobs() {
+		if err := j.run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	g.figures(r)
+	got := map[string]float64{}
+	for _, f := range r.Figures {
+		got[f.Key] = f.Expected
+	}
+	want := map[string]float64{"loss_ln": 0, "loss_log10": 0, "loss_no_suspicion": 0, "loss_no_suspicion_once": 2, "loss_paper": 12, "loss_paper_no_suspicion": 4}
+	if !maps.Equal(got, want) {
+		t.Errorf("expected values: got %v, want %v", got, want)
 	}
 }
