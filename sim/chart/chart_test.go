@@ -75,6 +75,21 @@ func TestExportedChartShowsItsTitle(t *testing.T) {
 	}
 }
 
+func TestLongLegendIsWrapped(t *testing.T) {
+	c := example
+	c.Series = []Series{{Name: "faults power-off for=2m; freeze for=12s every=20s"}, {Name: strings.Repeat("x", legendRunes+2)}, {}}
+	var svg struct {
+		Texts []string `xml:"text"`
+	}
+	if err := xml.Unmarshal([]byte(c.SVG(nil)), &svg); err != nil {
+		t.Fatal(err)
+	}
+	want := []string{"faults power-off for=2m; freeze for=12s", "every=20s", strings.Repeat("x", legendRunes), "xx", ""}
+	if got := svg.Texts[len(svg.Texts)-len(want):]; !slices.Equal(got, want) {
+		t.Errorf("the legend has the lines %q, want %q", got, want)
+	}
+}
+
 func TestTableRepeatsAllValues(t *testing.T) {
 	text := example.HTML()
 	for _, want := range []string{

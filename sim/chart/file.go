@@ -28,6 +28,8 @@ const (
 	legendMark = 30 // width in pixels
 	titleLine  = 16 // height in pixels
 	titleRunes = 52 // that fit into a line
+	// legendRunes fit between the mark of a legend and the right edge, even in a wide font.
+	legendRunes = 40
 )
 
 // legendEntry is one line of a legend: the drawing in front of the text, and the text.
@@ -37,7 +39,8 @@ type legendEntry struct{ mark, text string }
 func document(title string, origin []string, high float64, drawing string, legend []legendEntry) string {
 	var b strings.Builder
 	// Viewers show the element title only as a tooltip, so the text is also drawn, above y = 0.
-	heading := wrapTitle(title)
+	heading := wrap(title, titleRunes)
+	legend = wrapLegend(legend)
 	above := titleLine*len(heading) + 4
 	total := above + int(high) + legendLine*len(legend) + 8
 	fmt.Fprintf(&b, "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 %d %d %d\" width=\"%[2]d\" height=\"%d\">\n", -above, width, total)
@@ -55,14 +58,33 @@ func document(title string, origin []string, high float64, drawing string, legen
 	return b.String() + "</svg>\n"
 }
 
-// wrapTitle breaks a title into lines at its spaces.
-func wrapTitle(title string) (lines []string) {
-	for _, word := range strings.Fields(title) {
-		last := len(lines) - 1
-		if last >= 0 && utf8.RuneCountInString(lines[last]+word) < titleRunes {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, word)
+// wrapLegend continues long entries in further ones without a mark.
+func wrapLegend(legend []legendEntry) (lines []legendEntry) {
+	for _, e := range legend {
+		first := len(lines)
+		for _, text := range wrap(e.text, legendRunes) {
+			lines = append(lines, legendEntry{text: text})
+		}
+		lines[first].mark = e.mark
+	}
+	return lines
+}
+
+// wrap breaks a text into at least one line of up to limit runes. It breaks at spaces, and within
+// words that are longer than a line.
+func wrap(text string, limit int) []string {
+	lines := []string{""}
+	for _, word := range strings.Fields(text) {
+		for part := range slices.Chunk([]rune(word), limit) {
+			last := &lines[len(lines)-1]
+			switch {
+			case *last == "":
+				*last = string(part)
+			case utf8.RuneCountInString(*last)+len(part) < limit:
+				*last += " " + string(part)
+			default:
+				lines = append(lines, string(part))
+			}
 		}
 	}
 	return lines
