@@ -159,7 +159,7 @@ func runCrash(ctx context.Context, p Params) (*Report, error) {
 		found.first.NineInTen("of nine in ten crashes", "s").As("first_report_p90", "the same for 90 % of crashes"),
 		found.last.Figure("until the last member does", "s").As("last_report", "until all members have reported it"),
 		found.handlerFigure(),
-		Figure{Name: "crashes", Value: float64(len(found.first.Values))}.As("crashes", ""),
+		Figure{Name: "crashes", Value: float64(len(found.first.Values))}.As("crashes", "crashes that were reported"),
 		found.mistakesFigure(),
 	}
 	r.Distributions = found.distributions()
@@ -184,7 +184,7 @@ func runPowerOff(ctx context.Context, p Params) (*Report, error) {
 		found.first.NineInTen("the same for 90 % of the hosts", "s").As("first_report_p90", ""),
 		found.last.Figure("until all members have reported it", "s").As("last_report", ""),
 		found.handlerFigure(),
-		{Key: "hosts", Name: "hosts that lost power", Value: float64(len(found.first.Values))},
+		{Key: "hosts", Name: "hosts that lost power", Text: "hosts that lost power and were reported", Value: float64(len(found.first.Values))},
 		found.mistakesFigure(),
 	}
 	for _, d := range found.distributions() {

@@ -46,7 +46,11 @@ func runFaults(ctx context.Context, p Params) (*Report, error) {
 	if p.stopsAgents() {
 		r.Figures = append(r.Figures, found.stopped.figures()...)
 	}
-	r.Figures = append(append(r.Figures, found.figures()...), healed.figure())
+	r.Figures = append(r.Figures, found.figures()...)
+	if p.stopsAgents() {
+		r.Figures = append(r.Figures, found.stopped.lastFigure())
+	}
+	r.Figures = append(r.Figures, healed.figure())
 	r.Figures = append(r.Figures, load.figures(healed.measured, healed.counts)...)
 	seconds := (healed.measured - begin).Seconds()
 	r.Figures = append(r.Figures, streamFigure(float64(healed.counts.WireStreamBytes-load.before.WireStreamBytes)/seconds/float64(p.Nodes)))
@@ -131,10 +135,13 @@ type failureReports struct {
 type stopReports struct {
 	hosts       map[int]bool
 	first, last time.Duration // the shortest and the longest time from a stop to a report
+	// lastHealthy is last without the reports of affected members. A frozen member reports a stop
+	// only when it runs again, which says nothing about the speed of gossip.
+	lastHealthy time.Duration
 }
 
 // add counts a report. It ignores members that have started after the stop.
-func (s *stopReports) add(w *sim.World, by, about int) {
+func (s *stopReports) add(w *sim.World, by, about int, byAffected bool) {
 	if w.Since(by) > w.Since(about) {
 		return
 	}
@@ -144,20 +151,32 @@ func (s *stopReports) add(w *sim.World, by, about int) {
 	}
 	s.hosts[about] = true
 	s.first, s.last = min(s.first, took), max(s.last, took)
+	if !byAffected {
+		s.lastHealthy = max(s.lastHealthy, took)
+	}
 }
 
 func (s *stopReports) figures() []Figure {
-	seconds := func(d time.Duration, key, name string) Figure {
-		if len(s.hosts) == 0 {
-			return Figure{Key: key, Name: name, Value: math.NaN(), Unit: "s"}
-		}
-		return Figure{Key: key, Name: name, Value: d.Seconds(), Unit: "s"}
-	}
 	return []Figure{
 		{Key: "stopped_members", Name: "stopped members that were reported as failed", Value: float64(len(s.hosts))},
-		seconds(s.first, "stopped_first_report", "from their stop until the first report"),
-		seconds(s.last, "stopped_last_report", "from their stop until the last report"),
+		stopFigure(s.first, "stopped_first_report", "from their stop until the first report"),
+		stopFigure(s.lastHealthy, "stopped_last_healthy_report", "from their stop until the last report by a healthy member"),
 	}
+}
+
+// lastFigure returns the time until the last report of any member. It follows the main figures,
+// because it mostly shows how long other faults last.
+func (s *stopReports) lastFigure() Figure {
+	f := stopFigure(s.last, "stopped_last_report", "from their stop until the last report")
+	return f.As(f.Key, "from a stop until the last report, even by an affected member")
+}
+
+// stopFigure returns the time from a stop until a report. 0 means that there was no such report.
+func stopFigure(d time.Duration, key, name string) Figure {
+	if d == 0 {
+		return Figure{Key: key, Name: name, Value: math.NaN(), Unit: "s"}
+	}
+	return Figure{Key: key, Name: name, Value: d.Seconds(), Unit: "s"}
 }
 
 // failure describes the reports of one running host as failed.
@@ -188,7 +207,7 @@ func (p *Params) countFailures(w *sim.World) *failureReports {
 			}
 			return
 		case !w.Up(about):
-			found.stopped.add(w, host, about)
+			found.stopped.add(w, host, about, p.schedule.affected(host))
 			return
 		case f == nil:
 			f = &failure{reporters: make(map[int]bool)}

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -71,4 +72,16 @@ func figureByKey(r *Report, key string) Figure {
 		}
 	}
 	return Figure{}
+}
+
+func TestFrozenMemberDelaysOnlyTheLastReportOfAll(t *testing.T) {
+	const text = `{"scenario": "faults", "nodes": 10, "for": "40s", "faults": "power-off for=40s; freeze hosts=3 for=30s"}`
+	_, reports, err := Summarize(bytes.NewReader(runSweep(t, text)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	healthy, all := figureByKey(reports[0], "stopped_last_healthy_report").Value, figureByKey(reports[0], "stopped_last_report").Value
+	if !(healthy < 25 && all >= 30) {
+		t.Errorf("the last healthy member reports after %v s and the last of all after %v s, want before and after the freeze of 30 s", healthy, all)
+	}
 }

@@ -296,6 +296,18 @@ func TestPooledPercentileKeepsItsInterval(t *testing.T) {
 	}
 }
 
+func TestPercentileOfTwoSeedsHasAnIntervalWithinItsSamples(t *testing.T) {
+	_, reports, err := Summarize(bytes.NewReader(runSweep(t, `{"scenario": "power-off", "seeds": "1..2", "nodes": 4}`)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Of 40 sorted samples, the 32nd and the 40th enclose the 90th percentile.
+	f, samples := figureByKey(reports[0], "first_report_p90"), reports[0].Distributions[0].Values
+	if len(samples) != 40 || f.Low != samples[31] || f.High != samples[39] {
+		t.Errorf("an interval from %v to %v for the samples %v", f.Low, f.High, samples)
+	}
+}
+
 func TestRateThatNoSeedHasSeenKeepsAnInterval(t *testing.T) {
 	high := func(text string) float64 {
 		_, reports, err := Summarize(bytes.NewReader(runSweep(t, text)))

@@ -91,6 +91,32 @@ func (s *Sample) NineInTen(name, unit string) Figure {
 	return f
 }
 
+// NineInTenBounds returns two values between which the 90th percentile lies with a probability of
+// at least 95 %, whatever the distribution. The values must be independent. It returns false for
+// fewer than 36 values, because even their maximum is too often below that percentile.
+func (s *Sample) NineInTenBounds() (low, high float64, ok bool) {
+	const q, tail = 0.9, 0.025
+	sorted, n := slices.Sorted(slices.Values(s.Values)), float64(len(s.Values))
+	logFactorial := func(x float64) float64 {
+		v, _ := math.Lgamma(x + 1)
+		return v
+	}
+	// The number of values below the percentile has a binomial distribution. atMost is the
+	// probability that the percentile is below v.
+	atMost := 0.0
+	for i, v := range sorted {
+		k := float64(i)
+		atMost += math.Exp(logFactorial(n) - logFactorial(k) - logFactorial(n-k) + k*math.Log(q) + (n-k)*math.Log(1-q))
+		if atMost <= tail {
+			low = v
+		}
+		if atMost >= 1-tail {
+			return low, v, true
+		}
+	}
+	return 0, 0, false
+}
+
 // Figure returns the mean with its 95 % confidence interval. If no value is negative, the lower
 // bound is at least 0.
 func (s *Sample) Figure(name, unit string) Figure {

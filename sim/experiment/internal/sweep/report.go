@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 
@@ -175,6 +176,10 @@ func (s *summary) figure(f report.Figure) report.Figure {
 	switch n := float64(len(seeds.Values)); {
 	case how.As == NineInTen && samples != nil && s.seeds > 1:
 		all = withSpread(samples.NineInTen(f.Name, f.Unit), seeds.Values)
+		// The spread of two seeds gives an interval that is many times too wide.
+		if low, high, ok := samples.NineInTenBounds(); ok && s.hasIndependent(how.Of) && low < high {
+			all.Low, all.High = low, high
+		}
 	case n < 2 && f.Measured():
 		return f
 	case how.As == Count:
@@ -187,6 +192,13 @@ func (s *summary) figure(f report.Figure) report.Figure {
 		all.High = f.High / n
 	}
 	return all.As(f.Key, f.Text).Expect(f.Expected, f.Source)
+}
+
+// hasIndependent reports whether a distribution has all its samples, and whether they are
+// independent. That holds for those whose mean is pooled, but not for the responses to one query.
+func (s *summary) hasIndependent(key string) bool {
+	samples := s.samples(key)
+	return samples.count == len(samples.Values) && slices.Contains(slices.Collect(maps.Values(s.pooled)), Pooling{Mean, key})
 }
 
 // withSpread gives a percentile of all samples an interval, from the distances to the percentiles
