@@ -33,7 +33,8 @@ var ackChecks = []check{
 			} {
 				a, p := t.cluster()
 				p.follow(script{onStream: func(r streamRequest, conn net.Conn) bool {
-					_ = p.write(conn, a.Node, reply(decodeAs[ping](r.body).SeqNo)) // the agent may have hung up
+					// The agent may have hung up.
+					_ = p.write(conn, a.Node, reply(decodeAs[ping](r.body).SeqNo))
 					return true
 				}})
 				p.setSilent(true, true)

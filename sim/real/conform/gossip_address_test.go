@@ -77,7 +77,8 @@ func addressChecks() []check {
 				t.timed(func() { // failed probes slow the agent down
 					v6, closed := p.alive(1), p.alive(1)
 					v6.Node, v6.Addr = "v6", net.IPv6loopback
-					// If this fails, the host has no IPv6, and the port belongs to no other program either.
+					// If this fails, the host has no IPv6, and the port belongs to no other program
+					// either.
 					if conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback}); err == nil {
 						defer conn.Close()
 						v6.Port = conn.LocalAddr().(*net.UDPAddr).AddrPort().Port()

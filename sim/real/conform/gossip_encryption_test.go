@@ -287,7 +287,8 @@ var cipherChecks = []check{
 			p.follow(script{
 				onMessage: func(m received) {
 					if m.kind == typePing {
-						_, _ = p.udp.WriteTo(plainAck(m.body), a.udpAddr()) // fails if the check has ended
+						// Fails if the check has ended.
+						_, _ = p.udp.WriteTo(plainAck(m.body), a.udpAddr())
 					}
 				},
 				onStream: func(r streamRequest, conn net.Conn) bool {

@@ -199,7 +199,8 @@ var failureReportChecks = []check{
 			a, p := t.cluster()
 			x := t.peer("x")
 			x.setSilent(true, true)
-			p.letPass(a, time.Now().Add(5*time.Second)) // the time counts from the death, not from the start
+			// The time counts from the death, not from the start.
+			p.letPass(a, time.Now().Add(5*time.Second))
 			start := time.Now()
 			p.addInState(a, stateDead, x.alive(1))
 			t.eventuallyIn(3*15*time.Second, "a table without x", func() (any, bool) {

@@ -78,7 +78,8 @@ var formChecks = []check{
 			t.expectOldProfile("a ping", p.await("a ping", isKind(typePing)).body)
 			p.ask(a, p.query(5, 1, "up"), "an ack", isAckOf)
 			t.expectOldProfile("the ack of a query", p.await("the ack", isReplyTo(1)).body)
-			// The peer sends only the old profile, so this also holds for messages that are passed on.
+			// The peer sends only the old profile, so this also holds for messages that are passed
+			// on.
 			x := t.peer(strings.Repeat("x", 40))
 			x.join(a)
 			q := x.query(6, 2, "_serf_conflict")

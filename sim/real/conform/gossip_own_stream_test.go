@@ -61,7 +61,8 @@ func ownStreamChecks() []check {
 			"The agent's own streams do not block it: it acks pings promptly while it probes and reconnects to a member that " + c.with + ".", func(t *trial) {
 				a, p := t.agent(wanProfile), t.peer("p1")
 				p.pushPull(a, true, nil, c.member(p).entry(stateAlive))
-				p.expectPromptAcks(a, 16*time.Second) // the first probe ends after 15 s at the latest
+				// The first probe ends after 15 s at the latest.
+				p.expectPromptAcks(a, 16*time.Second)
 				p.send(a, message(typeDead, failureReport{1, "x", p.name}))
 				p.expectPromptAcks(a, 34*time.Second) // the only failed member gets each reconnect
 			}})

@@ -485,7 +485,8 @@ var disseminationChecks = []check{
 	{"14.1", "the-dead-are-gossiped-to", wire, inGossip,
 		"A member that is suspect, or was marked dead up to 9 s ago, still receives gossip with the local profile.", func(t *trial) {
 			a, p := t.cluster()
-			p.letPass(a, time.Now().Add(6*time.Second)) // the time counts from the death, not from the start
+			// The time counts from the death, not from the start.
+			p.letPass(a, time.Now().Add(6*time.Second))
 			p.setSilent(true, true)
 			t.timed(func() {
 				p.await("a suspect message about itself", p.isAccused(typeSuspect))

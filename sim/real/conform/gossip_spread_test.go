@@ -22,7 +22,8 @@ var spreadChecks = []check{
 			a, p := t.cluster()
 			p.addCrowd(a, 116)
 			t.timed(func() { // a suspicion after a late ack replaces a broadcast
-				p.letPass(a, time.Now().Add(11*time.Second)) // an agent may relay less during its initial sync
+				// An agent may relay less during its initial sync.
+				p.letPass(a, time.Now().Add(11*time.Second))
 				p.awaitQuiet(a, "the new members", isKind(typeAlive))
 				p.addInState(a, stateAlive, p.silentMember("x", 1), p.silentMember("x1", 1))
 				kinds := map[string]func(received) bool{

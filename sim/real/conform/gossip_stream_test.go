@@ -247,7 +247,8 @@ var streamChecks = []check{
 	{"11.4", "restarted-joiner-refutes-its-past", wire, inPushPull,
 		"If the reply to its join lists the agent as left, as after a restart, it refutes that with a newer incarnation and a newer join intent.", func(t *trial) {
 			p := t.peer("p1")
-			// The form of its address is the agent's choice, so the reply takes it from the request.
+			// The form of its address is the agent's choice, so the reply takes it from the
+			// request.
 			past := serfState(serfStateFields{LTime: 41, StatusLTimes: map[string]uint64{"n1": 40}, LeftMembers: []string{"n1"}})
 			p.follow(script{onStream: func(r streamRequest, conn net.Conn) bool {
 				s, _ := parseState(r.body) // a ping has no members
@@ -256,7 +257,8 @@ var streamChecks = []check{
 					return false
 				}
 				own.Incarnation, own.State = 7, stateLeft
-				_ = p.write(conn, "n1", pushPull(true, past, own, p.self(1))) // the agent may have hung up
+				// The agent may have hung up.
+				_ = p.write(conn, "n1", pushPull(true, past, own, p.self(1)))
 				return true
 			}})
 			a := t.agent(longStreamTimeout, "-join="+p.ip+":7946")

@@ -97,7 +97,8 @@ func (c transition) after() nodeState {
 	return n
 }
 
-// allows reports whether n is a valid result. With wasProbed, the agent's own probe has failed, too.
+// allows reports whether n is a valid result. With wasProbed, the agent's own probe has failed,
+// too.
 func (c transition) allows(n nodeState, wasProbed bool) bool {
 	want := c.after()
 	if c.confirms() && n.Incarnation == c.before.Incarnation {

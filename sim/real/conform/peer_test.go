@@ -317,8 +317,8 @@ func (p *peer) letRun(a *agentProc, d time.Duration) {
 	}
 }
 
-// letPass waits until a deadline, and then lets the agent handle its timers. Unlike letRun, it takes
-// no longer on a busy machine. The agent gets a ping each second, so that it is not cut off.
+// letPass waits until a deadline, and then lets the agent handle its timers. Unlike letRun, it
+// takes no longer on a busy machine. The agent gets a ping each second, so that it is not cut off.
 func (p *peer) letPass(a *agentProc, deadline time.Time) {
 	for time.Now().Before(deadline) {
 		time.Sleep(min(time.Second, time.Until(deadline)))
@@ -335,7 +335,8 @@ func (p *peer) roundTrip(a *agentProc) {
 	var sent time.Time
 	isAcked := p.t.poll(replyTimeout, pollInterval/10, "an ack", func() bool {
 		if time.Since(sent) > 2*time.Second {
-			p.send(a, message(typePing, ping{SeqNo: seq, Node: a.Node})) // a lone agent may join a sender with a name
+			// A lone agent may join a sender with a name.
+			p.send(a, message(typePing, ping{SeqNo: seq, Node: a.Node}))
 			sent = time.Now()
 		}
 		return slices.ContainsFunc(p.since(mark), isAck(seq))

@@ -580,7 +580,8 @@ var leaveChecks = []check{
 			before = len(p.streamsSince(0))
 			p.follow(script{onStream: func(r streamRequest, conn net.Conn) bool {
 				if isPushPull(true)(r) {
-					_ = p.write(conn, a.Node, pushPull(true, serfState(serfStateFields{}), p.self(100))) // the agent may have hung up
+					// The agent may have hung up.
+					_ = p.write(conn, a.Node, pushPull(true, serfState(serfStateFields{}), p.self(100)))
 				}
 				return isPushPull(true)(r)
 			}})

@@ -192,7 +192,8 @@ type serfCrashes struct {
 // marked each of them failed.
 func (f *serfCrashes) run(ctx context.Context, seed uint64, count int) (first report.Sample, err error) {
 	c := f.config
-	c.Swim.RestartGrace = 0 // refused connections then count as silence, which is all that the model has
+	// Refused connections then count as silence, which is all that the model has.
+	c.Swim.RestartGrace = 0
 	w, err := joinedWorld(ctx, seed, f.nodes, c)
 	if err != nil {
 		return first, err

@@ -29,7 +29,8 @@ type lossyVariant struct {
 	key, text string  // of its figure
 	published float64 // 0 if the paper has no such configuration
 	change    func(c *membership.Config)
-	paper     *lossyVariant // the same with the paper's values, which each run also measures; can be nil
+	// The same with the paper's values, which each run also measures; can be nil.
+	paper *lossyVariant
 }
 
 // lossyVariants lists the configurations that have runs of their own. Files of sweeps store the
