@@ -320,8 +320,8 @@ type Variant struct {
 	BlameBoth bool
 	// NoConfirmations ignores confirmations of suspicions, as in plain SWIM.
 	NoConfirmations bool
-	// RoundedSuspicion lets a suspicion last at least SuspicionMult × ⌈log10(n+1)⌉ probe intervals,
-	// as in SWIM §5.
+	// RoundedSuspicion lets a suspicion last at least SuspicionMult × ⌈log10(n+1)⌉ probe
+	// intervals, as in SWIM §5.
 	RoundedSuspicion bool
 	// NoSuspicion declares a member dead after a failed probe, as in SWIM before §4.2.
 	NoSuspicion bool

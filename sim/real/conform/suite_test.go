@@ -307,6 +307,7 @@ func TestCrashDuringAStallIsNotRepeated(t *testing.T) {
 }
 
 func TestOnlyAFailureInATimedStepIsRepeated(t *testing.T) {
+	needOurAgent(t) // with Debian's serf, each failure is repeated
 	for want, run := range map[int]func(*trial){
 		attemptsMax: func(t *trial) { t.timed(func() { t.failf("late") }) },
 		1: func(t *trial) {

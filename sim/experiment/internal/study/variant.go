@@ -96,7 +96,8 @@ const swimPeriod = 2 * time.Second
 
 // swim2002 returns the configuration of SWIM as published. Updates are sent only with pings and
 // acks, one member is asked for an indirect ping, and streams are used only to join. Each update
-// is sent 3·⌈log(n+1)⌉ times, and a suspicion lasts as many periods. The base 10 is an assumption.
+// is sent 3·⌈log(n+1)⌉ times, and a suspicion lasts as many periods. The base 10 is an
+// assumption.
 func swim2002() membership.Config {
 	c := plainLAN()
 	s := &c.Swim

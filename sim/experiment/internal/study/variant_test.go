@@ -60,7 +60,8 @@ func TestVariantsFollowTheirPublications(t *testing.T) {
 	}
 }
 
-// With 3·⌈log10(n+1)⌉, a suspicion lasts 3 periods among up to 9 members, and 6 among 10 to 99.
+// With 3·⌈log10(n+1)⌉, a suspicion lasts 3 periods among up to 9 members, and 6 among 10
+// to 99.
 func TestSWIMHasThePapersTimeoutAndTransmitLimit(t *testing.T) {
 	for members, want := range map[int]time.Duration{9: 3 * swimPeriod, 10: 6 * swimPeriod, 17: 6 * swimPeriod} {
 		w, err := joinedWorld(t.Context(), 1, members, swim2002())
