@@ -20,8 +20,8 @@ var (
 
 // fillUpstreams adds the stand-in to each upstream of nginx that has no server, or only backups.
 // nginx rejects such a block, and would then miss the changes of all other lists. The stand-in
-// takes no request from a server there.
-func fillUpstreams(text []byte) []byte {
+// takes no request from a server there. text is the result of the template source.
+func fillUpstreams(text []byte, source string) []byte {
 	code := bytes.Clone(text)
 	for _, at := range comment.FindAllSubmatchIndex(text, -1) {
 		copy(code[at[2]:], bytes.Repeat([]byte(" "), at[3]-at[2]))
@@ -29,25 +29,39 @@ func fillUpstreams(text []byte) []byte {
 	var filled []byte
 	copied := 0
 	for _, at := range upstream.FindAllSubmatchIndex(code, -1) {
-		if begin, end := at[2], at[3]; !mayHaveServer(code[begin:end]) {
-			filled = append(append(filled, text[copied:begin]...), "\n  server "+standIn+";"...)
-			copied = begin
+		begin, end := at[2], at[3]
+		hasServer, hasInclude := readUpstream(code[begin:end])
+		// A block without actions does not depend on a list. With hash or ip_hash, even a server
+		// that is down would move clients between its included servers.
+		isFixed := hasInclude && strings.Contains(source, string(text[at[0]:at[1]]))
+		if hasServer || isFixed {
+			continue
 		}
+		server := standIn
+		if hasInclude {
+			// The included file may have servers, or only settings. A server that is down makes the
+			// block valid in both cases, and gets no request.
+			server += " down"
+		}
+		filled = append(append(filled, text[copied:begin]...), "\n  server "+server+";"...)
+		copied = begin
 	}
 	return append(filled, text[copied:]...)
 }
 
-// mayHaveServer reports whether the directives of an upstream may name a server that is not a
-// backup.
-func mayHaveServer(directives []byte) bool {
+// readUpstream reports whether the directives of an upstream name a server that is not a backup,
+// and whether they include a file.
+func readUpstream(directives []byte) (hasServer, hasInclude bool) {
 	for directive := range bytes.SplitSeq(directives, []byte(";")) {
 		words := strings.Fields(string(directive))
 		switch {
 		case len(words) < 2:
 			// Both directives have an argument.
-		case words[0] == "include", words[0] == "server" && !slices.Contains(words[2:], "backup"):
-			return true
+		case words[0] == "include":
+			hasInclude = true
+		case words[0] == "server" && !slices.Contains(words[2:], "backup"):
+			hasServer = true
 		}
 	}
-	return false
+	return hasServer, hasInclude
 }
