@@ -240,7 +240,7 @@ conform: ## check a serf binary against the manual (AGENT=path LEVEL=wire SECTIO
 	  $${AGENT+"-agent=$$AGENT"} -level="$${LEVEL:-all}" -section="$$SECTION" -known="$$KNOWN" -junit="$$JUNIT"
 
 FOR     ?= 30m
-CONFORM_DEBIAN = cd sim/real/conform && $(REAL) -timeout 5m -agent=/usr/bin/serf -known=debian
+CONFORM_DEBIAN = cd sim/real/conform && $(REAL) -timeout 10m -agent=/usr/bin/serf -known=debian
 
 # A suite is a variable suite_NAME with its command. The comment above it is its line in the list of suites.
 # run mixed clusters with Debian's serf, which must be installed (root)
@@ -254,8 +254,8 @@ suite_http = $(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
 # test serf doctor with real faults of hosts and networks (root)
 suite_doctor = $(REAL) -timeout 30m ./sim/real/doctor -runs 200
 # check our and Debian's serf against the specification
-suite_conform = (cd sim/real/conform && $(REAL) -timeout 5m) && $(CONFORM_DEBIAN)
-# check that the conformance tests find 33 wrong agents and pass a minimal one, about 30 min
+suite_conform = (cd sim/real/conform && $(REAL) -timeout 10m) && $(CONFORM_DEBIAN)
+# check that the conformance tests find 34 wrong agents and pass a minimal one, about 30 min
 suite_conform-wrong = $(REAL) -v -timeout 0 -run WrongAgents ./sim/real/conform -wrong
 # check that what worked with the last release still works; needs the git history
 suite_compat = $(REAL) -timeout 15m ./sim/real/compat

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"serf/sim/real/process"
 )
 
 // check tests one statement of the manual.
@@ -144,7 +146,14 @@ func runCheck(t *testing.T, f family, c check) *trial {
 			fmt.Printf("repeating %s after an unexpected result\n%s\n", name, tr.failure)
 		}
 		tr.finish()
+		awaitCalm()
 	}
+}
+
+// awaitCalm waits, for a minute at most, until no check competes for the processors. The checks
+// themselves are much of the load that has caused a failure, and would cause it again.
+func awaitCalm() {
+	process.Poll(time.Minute, pollInterval, func() bool { return len(active) == 0 })
 }
 
 // checkList returns a line for each check. It has the first of these columns, separated by tabs:

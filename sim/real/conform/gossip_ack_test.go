@@ -23,13 +23,14 @@ var ackChecks = []check{
 			t.awaitAny("a suspect message about p1", p.isAccused(typeSuspect), p, helper)
 		}},
 	{"13.3", "other-stream-replies-are-no-ack", wire, inDetection,
-		"Over a stream, only an ack with its SeqNo ends a probe: an ack with another number, a nack, an error message or the ping itself does not.", func(t *trial) {
+		"Over a stream, only an ack with its SeqNo ends a probe: an ack with another number, a nack, an error message, the ping itself or a closed stream does not.", func(t *trial) {
 			var peers []*peer
 			for _, reply := range []func(seq uint32) []byte{
 				func(seq uint32) []byte { return message(typeAck, ack{SeqNo: seq + 1<<16}) },
 				func(seq uint32) []byte { return message(typeNack, nack{seq}) },
 				func(uint32) []byte { return message(typeErr, errorReply{"no"}) },
 				func(seq uint32) []byte { return message(typePing, ping{SeqNo: seq}) },
+				func(uint32) []byte { return nil },
 			} {
 				a, p := t.cluster()
 				p.follow(script{onStream: func(r streamRequest, conn net.Conn) bool {
@@ -40,7 +41,7 @@ var ackChecks = []check{
 				p.setSilent(true, true)
 				peers = append(peers, p)
 			}
-			for i, what := range []string{"an ack with another number", "a nack", "an error message", "a ping"} {
+			for i, what := range []string{"an ack with another number", "a nack", "an error message", "a ping", "a closed stream"} {
 				peers[i].await("a suspect message although it replies with "+what, peers[i].isAccused(typeSuspect))
 			}
 		}},

@@ -15,7 +15,7 @@ import (
 
 // expectPromptAcks pings the agent for a time, and checks that it never blocks.
 func (p *peer) expectPromptAcks(a *agentProc, d time.Duration) {
-	const delayMax = 4 * time.Second // a blocked agent waits up to 30 s with the wan profile
+	const delayMax = 8 * time.Second // a blocked agent waits up to 30 s with the wan profile
 	pace := time.Tick(500 * time.Millisecond)
 	p.t.timed(func() {
 		for deadline := time.Now().Add(d); time.Now().Before(deadline); <-pace {

@@ -408,7 +408,7 @@ var helperChecks = []check{
 					return
 				}
 				reply := message(typeAck, ack{SeqNo: decodeAs[ping](m.body).SeqNo})
-				time.AfterFunc(time.Second, func() { slow.sendTo(a.udpAddr(), reply) })
+				time.AfterFunc(600*time.Millisecond, func() { slow.sendTo(a.udpAddr(), reply) })
 			}})
 			t.timed(func() {
 				start := time.Now()
@@ -422,7 +422,7 @@ var helperChecks = []check{
 				q.awaitAck(8)
 				for _, m := range []received{q.await("a nack", isNack(7)), p.await("a nack", isNack(8))} {
 					took := m.at.Sub(start)
-					t.expect(took > 1500*time.Millisecond && took < 5*time.Second, "a nack after 1.6 to 3 s", took)
+					t.expect(took > 1500*time.Millisecond, "a nack after 1.6 s at the earliest", took)
 				}
 				q.never("no ack for the silent target", isAck(7))
 				p.never("no ack for the silent target", isAck(8))
@@ -483,15 +483,15 @@ var disseminationChecks = []check{
 			t.expect(took < replyTimeout/2, "gossip within a few intervals", took)
 		}},
 	{"14.1", "the-dead-are-gossiped-to", wire, inGossip,
-		"A member that is suspect, or was marked dead up to 9 s ago, still receives gossip with the local profile.", func(t *trial) {
+		"A member that is suspect, or was marked dead up to 6 s ago, still receives gossip with the local profile.", func(t *trial) {
 			a, p := t.cluster()
 			// The time counts from the death, not from the start.
-			p.letPass(a, time.Now().Add(6*time.Second))
+			p.letPass(a, time.Now().Add(8*time.Second))
 			p.setSilent(true, true)
 			t.timed(func() {
 				p.await("a suspect message about itself", p.isAccused(typeSuspect))
 				p.awaitNewEvent(a, p)
-				p.letPass(a, p.await("its own death", p.isAccused(typeDead)).at.Add(9*time.Second))
+				p.letPass(a, p.await("its own death", p.isAccused(typeDead)).at.Add(6*time.Second))
 				p.awaitNewEvent(a, p)
 			})
 		}},

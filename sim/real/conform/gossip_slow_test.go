@@ -53,14 +53,14 @@ func slowStreamChecks() []check {
 	var checks []check
 	for _, f := range []streamForm{{name: "plain"}, {name: "compressed", compressed: true}, {name: "encrypted", key: key1}} {
 		checks = append(checks, check{"11.8", f.name + "-request-in-parts", wire, inStreams,
-			"The agent does not expect a whole stream in one read: it merges a large " + f.name + " push/pull that arrives in parts.", func(t *trial) {
+			"The agent neither expects a stream in one read nor limits it to 64 KiB: it merges a large " + f.name + " push/pull that arrives in parts.", func(t *trial) {
 				a := t.start(f.setup())
 				p, m := f.slowPeer(t)
 				r := p.request(a, m)
 				t.expect(r.kind == typePushPull, "a push/pull as reply", r)
 				a.awaitSlowState()
 			}}, check{"11.8", f.name + "-reply-in-parts", wire, inStreams,
-			"An agent with -join does not expect a whole stream in one read: it merges a large " + f.name + " reply that arrives in parts.", func(t *trial) {
+			"An agent with -join neither expects a stream in one read nor limits it to 64 KiB: it merges a large " + f.name + " reply that arrives in parts.", func(t *trial) {
 				p, m := f.slowPeer(t)
 				p.answerWith(m)
 				t.start(f.setup("-join=" + p.ip + ":7946")).awaitSlowState()

@@ -80,8 +80,8 @@ var spreadChecks = []check{
 			})
 		}},
 	{"14.4", "bursts-are-gossiped", wire, inGossip,
-		"Each of 300 alive messages that arrive together is gossiped on, and so is a refutation that is queued before them.", func(t *trial) {
-			a, p := t.cluster()
+		"Each of 300 alive messages, user events, queries or intents that arrive together is gossiped on, and so is a refutation that is queued before them.", func(t *trial) {
+			a, p := t.cluster(wanProfile)
 			messages := [][]byte{message(typeSuspect, failureReport{1, a.Node, p.name})}
 			for i := range 300 {
 				messages = append(messages, message(typeAlive, p.liveMember(fmt.Sprint("m", i), 1)))
@@ -100,5 +100,16 @@ var spreadChecks = []check{
 					}
 				}
 			})
+			a, p = t.cluster()
+			var events, queries, intents [][]byte
+			for i := range 300 {
+				q := p.query(5, uint32(i), "q")
+				q.Flags, q.Timeout = 0, int64(time.Minute)
+				events, queries = append(events, event(uint64(1+i), fmt.Sprint("e", i), nil)), append(queries, user(serfQuery, q))
+				intents = append(intents, user(serfJoin, joinIntent{10, fmt.Sprint("m", i)}))
+			}
+			for _, burst := range [][][]byte{events, queries, intents} {
+				t.timed(func() { p.expectGossip(a, burst...) })
+			}
 		}},
 }

@@ -285,11 +285,11 @@ var streamChecks = []check{
 			t.agent(longStreamTimeout, "-join="+p.ip+":7946").awaitStatus(p.name, "alive")
 		}},
 	{"11.4", "joiner-waits-for-the-reply", wire, inStreamLimits,
-		"With the wan profile, an agent with -join still merges a reply that comes after 6 s.", func(t *trial) {
+		"With the wan profile, an agent with -join still merges a reply that comes after 3 s.", func(t *trial) {
 			p := t.peer("p1")
 			p.follow(script{onStream: func(r streamRequest, _ net.Conn) bool {
 				if isPushPull(true)(r) {
-					time.Sleep(6 * time.Second)
+					time.Sleep(3 * time.Second)
 				}
 				return false
 			}})

@@ -73,8 +73,9 @@ var timingChecks = []check{
 			p.addCrowd(a, 97)
 			took := p.timeSuspicion(a, 2)
 			t.expect(took > 7700*time.Millisecond, "at least 8 s of suspicion", took)
-			// An agent may still check the suspect for four probe intervals.
-			t.timed(func() { t.expect(took < 15*time.Second, "little more than 8 s of suspicion", took) })
+			// An agent may still check the suspect for some probe intervals. With one confirmation
+			// less, the suspicion would last 22.7 s.
+			t.timed(func() { t.expect(took < 22*time.Second, "little more than 8 s of suspicion", took) })
 		}},
 	{"20", "lan-retransmit-multiplier", wire, inProfiles,
 		"The lan profile has the retransmit multiplier 4: among fewer than ten members, a broadcast is sent four times.", func(t *trial) {

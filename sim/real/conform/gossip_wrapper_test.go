@@ -34,6 +34,16 @@ var wrapperChecks = []check{
 			r := p.request(a, compress(message(typePing, fields{"Filler": filler, "Node": a.Node, "SeqNo": 7})))
 			t.expect(r.kind == typeAck && decodeAs[ack](r.body).SeqNo == 7, "an ack with sequence number 7", r)
 		}},
+	{"6", "long-replies-can-be-decompressed", wire, inCompression,
+		"If the agent compresses a long reply, its LZW codes grow to 12 bits, and it sends the clear code when it clears the table.", func(t *trial) {
+			a, p := t.cluster(longStreamTimeout)
+			var events [][]byte
+			for i := range 100 {
+				events = append(events, event(uint64(1+i), "e", noise(300+i)))
+			}
+			p.sendAll(a, events...)
+			a.awaitAllStored(events...)
+		}},
 	{"6", "unknown-algorithm-is-an-error", hardening, inCompression,
 		"A compressed packet whose Algo is not 0 is ignored.", func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")

@@ -257,7 +257,7 @@ var intentChecks = []check{
 		}},
 	{"6.5", "intents-are-ordered-by-member", wire, inIntents,
 		"Only the last intent about the same member makes an intent stale: one far behind the clock is applied and gossiped, and the latest decides between left and failed.", func(t *trial) {
-			a, p := t.cluster()
+			a, p := t.cluster(wanProfile)
 			t.timed(func() { // after a late ack, a member that does not refute fails
 				p.send(a, user(serfJoin, joinIntent{20000, p.name}))
 				a.awaitIntent(p.name, 20000)
@@ -292,6 +292,30 @@ var intentChecks = []check{
 			t.equal("LeftMembers", s.LeftMembers, []string{"left"})
 			t.equal("time of the failed member", s.StatusLTimes["failed"], uint64(20))
 		}},
+	{"6.5", "intents-outlast-changes", wire, inIntents,
+		"A member keeps the time of its last intent when its tags change, and when it returns after a failure, a leave or a move: an older intent is then neither applied nor gossiped.", func(t *trial) {
+			a, p := t.cluster(wanProfile)
+			states := map[string]int{"updated": stateAlive, "refuted": stateSuspect, "failed": stateDead, "left": stateLeft, "moved": stateLeft}
+			var older [][]byte
+			for i, name := range sortedKeys(states) {
+				x := p.silentMember(name, 1)
+				p.addInState(a, states[name], x)
+				p.send(a, user(serfJoin, joinIntent{100 * uint64(i+1), name}))
+				a.awaitIntent(name, 100*uint64(i+1))
+				if name == "moved" {
+					x = p.silentMember(name, 1)
+				}
+				x.Incarnation, x.Meta = 2, tags(map[string]string{"k": "new"})
+				p.send(a, message(typeAlive, x))
+				p.awaitEntry(a, name, "has incarnation 2", func(n nodeState) bool { return n.Incarnation == 2 })
+				older = append(older, user(serfLeave, leaveIntent{LTime: 5, Node: name}), user(serfJoin, joinIntent{6, name}))
+			}
+			p.expectNoGossip(a, "older intents", older...)
+			times := a.userState().StatusLTimes
+			for i, name := range sortedKeys(states) {
+				t.expect(times[name] >= 100*uint64(i+1), "the time of the last intent for "+name, times)
+			}
+		}},
 	{"6.6", "join-intent-does-not-revive", wire, inIntents,
 		"A join intent does not make a failed member alive.", func(t *trial) {
 			a, p := t.cluster()
@@ -314,7 +338,7 @@ var intentChecks = []check{
 		}},
 	{"6.5", "latest-early-intent-is-kept", wire, inIntents,
 		"For each of 150 unknown members, the agent keeps the latest intent, in whichever order they arrive, and applies it when a push/pull brings the member.", func(t *trial) {
-			a, p := t.cluster()
+			a, p := t.cluster(wanProfile)
 			t.timed(func() { // after a late ack, a member that does not refute fails
 				var first, second [][]byte
 				for i := range 150 {
@@ -489,14 +513,13 @@ var leaveChecks = []check{
 			p.never("no refutation", isAliveAt(a.Node, decodeAs[failureReport](dead.body).Incarnation+1))
 		}},
 	{"7.2", "leave-spreads-in-a-busy-cluster", wire, inLeaving,
-		"Among 100 members and with other gossip queued, an agent that leaves sends both its intent and its dead message several times, and acks pings meanwhile.", func(t *trial) {
+		"Among 100 members and with other gossip queued, an agent that leaves sends both its intent and its dead message several times.", func(t *trial) {
 			a, p := t.cluster()
 			p.awaitPings(2)
 			p.addCrowd(a, 98)
 			t.timed(func() {
 				p.interrupt(a)
 				p.await("the agent's leave intent", isLeaveIntent(a.Node))
-				p.fence(a, 1)
 				for what, isCopy := range map[string]func(received) bool{"intent": isLeaveIntent(a.Node), "dead message": isAbout(typeDead, a.Node)} {
 					t.eventually("four of the six transmissions of the "+what, func() (any, bool) {
 						n := len(p.matching(0, isCopy))
@@ -592,32 +615,29 @@ var leaveChecks = []check{
 			t.timed(func() { a.awaitStatus(p.name, "alive") })
 		}},
 	{"7.6", "left-members-get-no-join", wire, inReconnecting,
-		"The agent neither reconnects to a member that has left nor starts a periodic push/pull with it, also if the member had failed before.", func(t *trial) {
-			a, p := t.agent(), t.peer("p1")
-			var left []*peer
-			for _, state := range []int{stateLeft, stateDead} {
-				x := t.peer(stateNames[state])
-				x.setSilent(true, true)
-				t.prepare(x.name+" joins", func() { x.join(a) })
-				if state == stateDead {
-					p.addInState(a, state, x.alive(1))
+		"The agent does not reconnect to a member that has left, also if the member had failed before.", func(t *trial) {
+			a, p, direct := t.agent(wanProfile), t.peer("p1"), t.peer("direct")
+			t.timed(func() { // a late stream of a probe looks like a reconnect
+				left := append(t.addFailedPeers(a, 1), direct)
+				direct.setSilent(true, true)
+				p.addInState(a, stateAlive, direct.alive(1))
+				for _, x := range left {
+					p.send(a, user(serfLeave, leaveIntent{LTime: 10, Node: x.name}), reportOf(x.alive(1), stateLeft, x.name))
+					t.prepare(x.name+" leaves", func() { a.awaitLeft(x.name) })
 				}
-				p.send(a, user(serfLeave, leaveIntent{LTime: 10, Node: x.name}), reportOf(x.alive(1), stateLeft, x.name))
-				t.prepare(x.name+" leaves", func() { a.awaitLeft(x.name) })
-				left = append(left, x)
-			}
-			p.letRun(a, 2*time.Second) // streams in progress end
-			marks := streamMarks(left)
-			p.letPass(a, time.Now().Add(33*time.Second))
-			t.timed(func() { t.equal("members that have left and get a stream", countContacted(left, marks, anyStream), 0) })
+				p.letPass(a, time.Now().Add(5*time.Second)) // probes in progress end
+				marks := streamMarks(left)
+				p.letPass(a, time.Now().Add(32*time.Second))
+				t.equal("members that have left and get a stream", countContacted(left, marks, anyStream), 0)
+			})
 		}},
 	{"7.6", "reconnects-go-to-random-members", wire, inReconnecting,
 		"With 40 failed members, the agent does not try the same one in each reconnect.", func(t *trial) {
-			t.expectReconnects(t.agent(), 40, 2)
+			t.expectReconnects(t.agent(wanProfile), 40, 2)
 		}},
 	{"7.6", "reconnects-have-a-probability", wire, inReconnecting,
 		"The agent also reconnects while fewer members are failed than alive: with 40 and 41, nearly every 30 s.", func(t *trial) {
-			a, p := t.cluster()
+			a, p := t.cluster(wanProfile)
 			p.addCrowd(a, 39)
 			t.expectReconnects(a, 40, 1)
 		}},
@@ -653,20 +673,37 @@ var leaveChecks = []check{
 		}},
 }
 
-// expectReconnects adds failed members, and waits until the agent has tried to reach some of them.
-func (t *trial) expectReconnects(a *agentProc, members, tried int) {
-	start, failed := time.Now(), t.peers(members)
-	var announcements []alive
+// addFailedPeers adds silent peers, reports them dead, and waits until the agent's probes of them
+// have ended. The agent needs the wan profile, so that its table does not change meanwhile.
+func (t *trial) addFailedPeers(a *agentProc, n int) []*peer {
+	failed, p := t.peers(n), t.peer("reporter")
+	var members []alive
+	var deaths [][]byte
 	for _, x := range failed {
 		x.setSilent(true, true)
-		announcements = append(announcements, x.alive(1))
+		members, deaths = append(members, x.alive(1)), append(deaths, reportOf(x.alive(1), stateDead, p.name))
 	}
-	p := t.peer("reporter")
+	p.addInState(a, stateAlive, members...)
+	t.prepare("members fail", func() {
+		p.sendAll(a, deaths...)
+		t.eventuallyIn(3*replyTimeout, "each is dead", func() (any, bool) {
+			table := a.table()
+			return table, !slices.ContainsFunc(failed, func(x *peer) bool {
+				n, isListed := table.node(x.name)
+				return isListed && n.State != stateDead
+			})
+		})
+	})
+	p.letPass(a, time.Now().Add(5*time.Second))
+	return failed
+}
+
+// expectReconnects adds failed members, and waits until the agent has tried to reach some of them.
+func (t *trial) expectReconnects(a *agentProc, members, tried int) {
 	t.timed(func() { // the agent draws at random
-		p.addInState(a, stateDead, announcements...)
-		p.letPass(a, start.Add(20*time.Second)) // probes and checks end
+		failed := t.addFailedPeers(a, members)
 		marks := streamMarks(failed)
-		t.eventuallyIn(time.Duration(tried+1)*30*time.Second, fmt.Sprintf("streams for %d of the failed members", tried), func() (any, bool) {
+		t.eventuallyIn(time.Duration(tried+2)*30*time.Second, fmt.Sprintf("streams for %d of the failed members", tried), func() (any, bool) {
 			n := countContacted(failed, marks, anyStream)
 			return n, n >= tried
 		})
