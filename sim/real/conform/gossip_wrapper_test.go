@@ -38,8 +38,9 @@ var wrapperChecks = []check{
 		"If the agent compresses a long reply, its LZW codes grow to 12 bits, and it sends the clear code when it clears the table.", func(t *trial) {
 			a, p := t.cluster(longStreamTimeout)
 			var events [][]byte
+			// An agent may not try to compress random bytes.
 			for i := range 100 {
-				events = append(events, event(uint64(1+i), "e", noise(300+i)))
+				events = append(events, event(uint64(1+i), "e", fmt.Appendf(nil, "%x", noise(100+i))))
 			}
 			p.sendAll(a, events...)
 			a.awaitAllStored(events...)
