@@ -17,7 +17,7 @@ func agentChecks() []check {
 
 // failStart runs an agent that must not start and returns its output.
 func (t *trial) failStart(args ...string) result {
-	ip := freeAddress(t)
+	ip := freeAddress()
 	r := t.run(slices.Concat([]string{"agent", "-node=n1", "-bind=" + ip, "-rpc-addr=" + ip + ":7373"}, args)...)
 	t.equal("exit status", r.status, 1)
 	return r

@@ -156,7 +156,7 @@ var snapshotChecks = []check{
 		}},
 	{"7", "rejoin-failure-is-logged", dropIn, inSnapshots,
 		`If no member of its snapshot responds, the agent logs "Failed to re-join any previously known node".`, func(t *trial) {
-			t.file("snap", "alive: p1 "+freeAddress(t)+":7946\n")
+			t.file("snap", "alive: p1 "+freeAddress()+":7946\n")
 			a := t.agent("-snapshot=" + filepath.Join(t.dir, "snap"))
 			a.awaitOutput("[WARN] serf: Failed to re-join any previously known node")
 		}},
@@ -222,7 +222,7 @@ var reloadChecks = []check{
 		}},
 	{"7", "reload-log-level", dropIn, inReload,
 		"After SIGHUP, the agent logs at the log_level of the new configuration.", func(t *trial) {
-			ip := freeAddress(t)
+			ip := freeAddress()
 			file := t.file("c.json", `{"log_level": "err"}`)
 			args := []string{"agent", "-node=n1", "-bind=" + ip, "-rpc-addr=" + ip + ":7373", "-profile=local", "-config-file=" + file}
 			a := t.newProc("n1", args, nil)

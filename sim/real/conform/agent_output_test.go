@@ -62,7 +62,7 @@ var bannerChecks = []check{
 		}},
 	{"2", "bind-with-port", dropIn, inConfiguration,
 		"With -bind=IP:PORT, the banner and the list of members have that port.", func(t *trial) {
-			ip := freeAddress(t)
+			ip := freeAddress()
 			a := t.agent("-bind=" + ip + ":17946")
 			t.contains("banner", a.stdout.String(), "Bind addr: '"+ip+":17946'\n")
 			m, _ := a.member("n1")
@@ -130,7 +130,7 @@ var logChecks = []check{
 	{"6", "join-failure", dropIn, inLog,
 		`A join request that fails is logged at WARN as "error joining".`, func(t *trial) {
 			a := t.agent()
-			a.cli("join", freeAddress(t)+":1")
+			a.cli("join", freeAddress()+":1")
 			a.awaitOutput("[WARN] agent: error joining: 1 error occurred:")
 		}},
 	{"6", "user-event-request", dropIn, inLog,
@@ -220,7 +220,7 @@ var logChecks = []check{
 var joinFlagChecks = []check{
 	{"7", "failed-join-ends-the-agent", dropIn, inStartJoins,
 		"If no address of -join responds, the agent prints the errors and exits with 1.", func(t *trial) {
-			to := freeAddress(t) + ":1"
+			to := freeAddress() + ":1"
 			r := t.failStart("-join=" + to)
 			t.contains("stdout", r.stdout, "==> Joining cluster...(replay: false)\n")
 			t.contains("stdout", r.stdout, "==> 1 error occurred:\n\t* ")
@@ -229,7 +229,7 @@ var joinFlagChecks = []check{
 	{"7", "one-answer-is-enough", dropIn, inStartJoins,
 		"The agent starts if one of two addresses of -join responds.", func(t *trial) {
 			p := t.peer("p1")
-			a := t.agent("-join="+freeAddress(t)+":1", "-join="+p.ip)
+			a := t.agent("-join="+freeAddress()+":1", "-join="+p.ip)
 			t.contains("stdout", a.stdout.String(), "Join completed. Synced with 1 initial agents\n")
 		}},
 	{"7", "start-join-in-a-file", dropIn, inStartJoins,
@@ -247,7 +247,7 @@ var joinFlagChecks = []check{
 		}},
 	{"7", "retry-join-retries", dropIn, inStartJoins,
 		"With -retry-join, the agent tries again after -retry-interval until the address responds.", func(t *trial) {
-			ip := freeAddress(t)
+			ip := freeAddress()
 			a := t.agent("-retry-join="+ip, "-retry-interval=1s")
 			a.awaitOutput("retrying in 1s")
 			p := t.peerAt("p1", ip)
@@ -256,7 +256,7 @@ var joinFlagChecks = []check{
 		}},
 	{"7", "retry-max", dropIn, inStartJoins,
 		`With -retry-max=1, the agent logs "maximum retry join attempts made" after two attempts, and exits with 1.`, func(t *trial) {
-			a := t.agent("-retry-join="+freeAddress(t)+":1", "-retry-interval=1s", "-retry-max=1")
+			a := t.agent("-retry-join="+freeAddress()+":1", "-retry-interval=1s", "-retry-max=1")
 			t.equal("exit status", a.status(), 1)
 			t.equal("attempts", strings.Count(a.stdout.String(), "agent: Joining cluster...(replay: false)"), 2)
 			t.contains("log", a.stdout.String(), "[ERR] agent: maximum retry join attempts made, exiting\n")

@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -60,7 +60,7 @@ func (t *trial) launch(s setup) *agentProc {
 		s.node = "n1"
 	}
 	if s.ip == "" {
-		s.ip = freeAddress(t)
+		s.ip = freeAddress()
 	}
 	args := []string{"agent", "-node=" + s.node, "-bind=" + s.ip, "-rpc-addr=" + s.ip + ":7373", "-profile=local", "-log-level=debug"}
 	if s.config != "" {
@@ -214,18 +214,18 @@ func (a *agentProc) udpAddr() net.Addr {
 	return net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.gossip()))
 }
 
-// addresses holds the loopback addresses that freeAddress has returned.
-var addresses sync.Map
+// Loopback addresses are numbered from 127.64.0.1, without those that end in 0 or 255. A run takes
+// consecutive ones after a random start. With random ones, concurrent runs would often share one.
+const addressCount = 128 * 256 * 254
+
+var (
+	firstAddress  = rand.Int64N(addressCount)
+	usedAddresses atomic.Int64
+)
 
 // freeAddress returns a loopback address that no other check uses. It does not try to listen there:
 // a process that starts at the same time could inherit the socket and keep the port in use.
-func freeAddress(t *trial) string {
-	for range 100 {
-		ip := fmt.Sprintf("127.%d.%d.%d", 64+rand.IntN(128), rand.IntN(256), 1+rand.IntN(254))
-		if _, taken := addresses.LoadOrStore(ip, true); !taken {
-			return ip
-		}
-	}
-	t.failf("no unused loopback address found")
-	return ""
+func freeAddress() string {
+	n := (firstAddress + usedAddresses.Add(1)) % addressCount
+	return fmt.Sprintf("127.%d.%d.%d", 64+n/254/256, n/254%256, 1+n%254)
 }

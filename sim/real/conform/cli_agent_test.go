@@ -19,14 +19,14 @@ var joinCommandChecks = []check{
 		}},
 	{"4", "join-failure", dropIn, inCommandErrors,
 		`If its address refuses, serf join prints "Error joining the cluster: 1 error occurred:" and a line with the reason, and exits with 1.`, func(t *trial) {
-			to := freeAddress(t) + ":1"
+			to := freeAddress() + ":1"
 			r := t.sharedAgent().cli("join", to)
 			t.equal("status", r.status, 1)
 			t.contains("stdout", r.stdout, "Error joining the cluster: 1 error occurred:\n\t* failed to join "+to+": dial tcp "+to+": connect: connection refused\n")
 		}},
 	{"4", "join-two-failures", dropIn, inCommandErrors,
 		`If both addresses refuse, serf join prints "Error joining the cluster: 2 errors occurred:".`, func(t *trial) {
-			r := t.sharedAgent().cli("join", freeAddress(t)+":1", freeAddress(t)+":1")
+			r := t.sharedAgent().cli("join", freeAddress()+":1", freeAddress()+":1")
 			t.contains("stdout", r.stdout, "Error joining the cluster: 2 errors occurred:\n\t* ")
 		}},
 	{"4", "leave", dropIn, inLeave,

@@ -64,12 +64,12 @@ func addressChecks() []check {
 			"A member on a port other than the agent's" + reached, func(t *trial) {
 				a, p := t.cluster()
 				// The port needs all 16 bits, and is above those that Linux assigns.
-				t.expectReached(a, p, t.open(&peer{name: "p2", ip: freeAddress(t), port: 61946}))
+				t.expectReached(a, p, t.open(&peer{name: "p2", ip: freeAddress(), port: 61946}))
 			}},
 		{"4.6", "long-addresses-are-reached", wire, inEncoding,
 			"A member that sends its IPv4 address in 16 bytes" + reached, func(t *trial) {
 				a, p := t.cluster()
-				t.expectReached(a, p, t.open(&peer{name: "p2", ip: freeAddress(t), port: 7946, long: true}))
+				t.expectReached(a, p, t.open(&peer{name: "p2", ip: freeAddress(), port: 7946, long: true}))
 			}},
 		{"4.6", "unreachable-members-stop-nothing", wire, inEncoding,
 			"The agent stores a member with an IPv6 address unchanged, and keeps probing and gossiping although packets to that member or to a closed port fail.", func(t *trial) {
@@ -83,7 +83,7 @@ func addressChecks() []check {
 						defer conn.Close()
 						v6.Port = conn.LocalAddr().(*net.UDPAddr).AddrPort().Port()
 					}
-					closed.Node, closed.Addr = "closed", netIP(freeAddress(t))
+					closed.Node, closed.Addr = "closed", netIP(freeAddress())
 					p.send(a, message(typeAlive, v6), message(typeAlive, closed))
 					p.awaitEntry(a, "v6", "has the address ::1", func(n nodeState) bool { return slices.Equal(n.Addr, v6.Addr) })
 					p.awaitPingsSince(p.mark(), 3)

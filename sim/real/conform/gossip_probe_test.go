@@ -529,7 +529,7 @@ var disseminationChecks = []check{
 	{"16.3", "one-success-is-enough", dropIn, inJoin,
 		"The command serf join succeeds if it reaches one of two addresses, and counts only that one.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
-			r := a.cli("join", freeAddress(t)+":1", p.ip)
+			r := a.cli("join", freeAddress()+":1", p.ip)
 			t.equal("status of join", r.status, 0)
 			t.contains("output", r.stdout, "by contacting 1 nodes")
 		}},

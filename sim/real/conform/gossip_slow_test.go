@@ -89,7 +89,7 @@ func slowStreamChecks() []check {
 				for i := range 100 {
 					// Each has its own content, so that streams which share a buffer are noticed.
 					m := pushPull(false, nil, p.liveMember(fmt.Sprint("m", i), 1).entry(stateAlive))
-					conn, cut := t.dialFrom(freeAddress(t), a.gossip()), 1+i%(len(m)-1)
+					conn, cut := t.dialFrom(freeAddress(), a.gossip()), 1+i%(len(m)-1)
 					t.must(p.write(conn, a.Node, m[:cut]), "write a stream")
 					stalled, rests = append(stalled, conn), append(rests, m[cut:])
 				}
@@ -114,7 +114,7 @@ func slowStreamChecks() []check {
 			a, p := t.agent(), t.peer("p1")
 			m := pushPull(false, nil)
 			begin := func(b []byte) net.Conn {
-				conn := t.dialFrom(freeAddress(t), a.gossip())
+				conn := t.dialFrom(freeAddress(), a.gossip())
 				_, _ = conn.Write(b) // fails if the agent has refused the stream
 				return conn
 			}

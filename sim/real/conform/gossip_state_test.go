@@ -332,7 +332,7 @@ var stateChecks = []check{
 		"An entry of a push/pull with an unknown State is ignored.", func(t *trial) {
 			a, p := t.cluster()
 			x := p.self(4)
-			x.Name, x.Addr, x.State = "x", netIP(freeAddress(t)), 9
+			x.Name, x.Addr, x.State = "x", netIP(freeAddress()), 9
 			p.pushPull(a, false, nil, p.self(1), x)
 			p.send(a, message(typeAlive, p.silentMember("y", 1)))
 			a.awaitStatus("y", "alive")

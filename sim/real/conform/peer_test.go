@@ -45,7 +45,7 @@ type peer struct {
 }
 
 // peer opens a peer on an unused address.
-func (t *trial) peer(name string, w ...wrapping) *peer { return t.peerAt(name, freeAddress(t), w...) }
+func (t *trial) peer(name string, w ...wrapping) *peer { return t.peerAt(name, freeAddress(), w...) }
 
 // peerAt opens a peer on an address.
 func (t *trial) peerAt(name, ip string, w ...wrapping) *peer {
@@ -137,7 +137,7 @@ func (p *peer) useKeys(keys ...[]byte) {
 // address of that member. A broadcast is sent only a few times, to random members. A check that
 // waits for one must listen on all addresses.
 func (p *peer) listenAs(name string) string {
-	ip := freeAddress(p.t)
+	ip := freeAddress()
 	conn, err := net.ListenPacket("udp", ip+":7946")
 	p.t.must(err, "open a packet socket")
 	var running sync.WaitGroup

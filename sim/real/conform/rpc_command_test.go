@@ -48,7 +48,7 @@ var rpcCommandChecks = []check{
 		"Num in the reply to join counts only the addresses that were reached.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
 			var reply struct{ Num int }
-			a.client().get("join", fields{"Existing": []string{p.ip, freeAddress(t) + ":1"}}, &reply)
+			a.client().get("join", fields{"Existing": []string{p.ip, freeAddress() + ":1"}}, &reply)
 			t.equal("Num", reply.Num, 1)
 		}},
 	{"4", "join-of-nothing", dropIn, inRPCCluster,
@@ -60,7 +60,7 @@ var rpcCommandChecks = []check{
 	{"4", "join-failure-has-a-body", dropIn, inRPCCluster,
 		`A join that reaches no address gets the error "1 error occurred:" with the reason, and a body with Num 0.`, func(t *trial) {
 			c := t.sharedAgent().client()
-			text := c.call("join", fields{"Existing": []string{freeAddress(t) + ":1"}})
+			text := c.call("join", fields{"Existing": []string{freeAddress() + ":1"}})
 			var reply struct{ Num int }
 			c.read(&reply)
 			t.equal("Num", reply.Num, 0)
@@ -71,7 +71,7 @@ var rpcCommandChecks = []check{
 	{"4", "join-failures-are-counted", dropIn, inRPCCluster,
 		`A join that reaches neither of two addresses gets the error "2 errors occurred:".`, func(t *trial) {
 			c := t.sharedAgent().client()
-			text := c.call("join", fields{"Existing": []string{freeAddress(t) + ":1", freeAddress(t) + ":1"}})
+			text := c.call("join", fields{"Existing": []string{freeAddress() + ":1", freeAddress() + ":1"}})
 			t.contains("error", text, "2 errors occurred:\n\t* ")
 		}},
 	{"4", "tags-are-set", dropIn, inRPCCluster,

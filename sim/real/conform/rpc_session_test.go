@@ -197,7 +197,7 @@ var sessionChecks = []check{
 		"A join that hangs does not delay the requests of another connection.", func(t *trial) {
 			a := t.agent(longStreamTimeout)
 			slow, fast := a.client(), a.client()
-			hung, err := net.ListenTCP("tcp", &net.TCPAddr{IP: netIP(freeAddress(t))})
+			hung, err := net.ListenTCP("tcp", &net.TCPAddr{IP: netIP(freeAddress())})
 			t.must(err, "listen")
 			defer hung.Close()
 			t.must(hung.SetDeadline(timeout()), "set a deadline")

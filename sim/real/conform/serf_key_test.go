@@ -266,7 +266,7 @@ var conflictChecks = []check{
 			t.equal("vote", v, vote{Name: "p1", Addr: v.Addr, Port: 7946, Status: 1, ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2, DelegateMin: 2, DelegateMax: 5, DelegateCur: 5})
 			x := p.alive(1)
 			x.Node = "x"
-			x.Port, x.Addr, x.Meta = 61946, netIP(freeAddress(t)), tags(map[string]string{"k": "v"})
+			x.Port, x.Addr, x.Meta = 61946, netIP(freeAddress()), tags(map[string]string{"k": "v"})
 			p.send(a, message(typeAlive, x))
 			a.awaitStatus("x", "alive")
 			claimant := t.peer("x")

@@ -431,7 +431,7 @@ var relayChecks = []check{
 		}},
 	{"10.7", "relays-are-alive", wire, inRelays,
 		"With RelayFactor 2, each response is also sent through up to two different members that are neither failed nor left, to the port of the query.", func(t *trial) {
-			a, p := t.agent(), t.open(&peer{name: "p1", ip: freeAddress(t), port: 61946})
+			a, p := t.agent(), t.open(&peer{name: "p1", ip: freeAddress(), port: 61946})
 			helpers := []*peer{p, t.peer("p2"), t.peer("p3"), t.peer("p4")}
 			for _, h := range helpers {
 				t.prepare(h.name+" joins "+a.Node, func() { h.join(a) })
