@@ -7,12 +7,14 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -58,7 +60,7 @@ func (t *trial) launch(s setup) *agentProc {
 		s.node = "n1"
 	}
 	if s.ip == "" {
-		s.ip = freeAddress(t)
+		s.ip = freeAddress()
 	}
 	args := []string{"agent", "-node=" + s.node, "-bind=" + s.ip, "-rpc-addr=" + s.ip + ":7373", "-profile=local", "-log-level=debug"}
 	if s.config != "" {
@@ -184,6 +186,15 @@ func (a *agentProc) kill() {
 	a.Process.Kill()
 }
 
+// killGroup is kill for a binary that may be a script, and run the agent as its child. It waits
+// until the gossip port is free.
+func (a *agentProc) killGroup() {
+	_ = syscall.Kill(-a.Process.PID(), syscall.SIGKILL) // fails if it has just exited
+	a.kill()
+	a.t.expect(process.Poll(replyTimeout, pollInterval, func() bool { return !accepts(a.gossip()) }),
+		"a killed agent closes its ports", plain("they are still open"))
+}
+
 // status waits until the process has exited and returns its status.
 func (a *agentProc) status() int {
 	a.exitExpected = true
@@ -199,18 +210,22 @@ func (a *agentProc) exited() bool { return !a.Process.Running() }
 // gossip returns the address for packets and streams.
 func (a *agentProc) gossip() string { return a.ip + ":7946" }
 
-// addresses holds the loopback addresses that freeAddress has returned.
-var addresses sync.Map
+func (a *agentProc) udpAddr() net.Addr {
+	return net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.gossip()))
+}
+
+// Loopback addresses are numbered from 127.64.0.1, without those that end in 0 or 255. A run takes
+// consecutive ones after a random start. With random ones, concurrent runs would often share one.
+const addressCount = 128 * 256 * 254
+
+var (
+	firstAddress  = rand.Int64N(addressCount)
+	usedAddresses atomic.Int64
+)
 
 // freeAddress returns a loopback address that no other check uses. It does not try to listen there:
 // a process that starts at the same time could inherit the socket and keep the port in use.
-func freeAddress(t *trial) string {
-	for range 100 {
-		ip := fmt.Sprintf("127.%d.%d.%d", 64+rand.IntN(128), rand.IntN(256), 1+rand.IntN(254))
-		if _, taken := addresses.LoadOrStore(ip, true); !taken {
-			return ip
-		}
-	}
-	t.failf("no unused loopback address found")
-	return ""
+func freeAddress() string {
+	n := (firstAddress + usedAddresses.Add(1)) % addressCount
+	return fmt.Sprintf("127.%d.%d.%d", 64+n/254/256, n/254%256, 1+n%254)
 }

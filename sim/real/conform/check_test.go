@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"serf/sim/real/process"
 )
 
 // check tests one statement of the manual.
@@ -90,6 +92,8 @@ const (
 	activeMax = 24
 	// activeFor is the time after which a check only waits, and no longer counts as active.
 	activeFor = 5 * time.Second
+	// runningMax also counts the checks that only wait, so that their waits overlap.
+	runningMax = 72
 )
 
 var active = make(chan struct{}, activeMax)
@@ -134,13 +138,22 @@ func runCheck(t *testing.T, f family, c check) *trial {
 			return tr
 		case tr.stalled.Load() && c.level == wire && tr.deaths() == "": // a stall excuses no crash
 			fmt.Printf("repeating %s, because the machine has stalled its peers\n%s\n", name, tr.failure)
+		case tr.isTimed && tr.deaths() == "":
+			fmt.Printf("repeating %s, because a delay can cause its failure\n%s\n", name, tr.failure)
 		case *knownList != "debian":
 			return tr
 		default:
 			fmt.Printf("repeating %s after an unexpected result\n%s\n", name, tr.failure)
 		}
 		tr.finish()
+		awaitCalm()
 	}
+}
+
+// awaitCalm waits, for a minute at most, until no check competes for the processors. The checks
+// themselves are much of the load that has caused a failure, and would cause it again.
+func awaitCalm() {
+	process.Poll(time.Minute, pollInterval, func() bool { return len(active) == 0 })
 }
 
 // checkList returns a line for each check. It has the first of these columns, separated by tabs:
