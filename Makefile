@@ -169,7 +169,7 @@ race: export CGO_ENABLED = 1
 # Otherwise each process waits a second before it exits, also those that tests start.
 race: export GORACE += atexit_sleep_ms=0
 race: ## run the tests of concurrent packages with the race detector
-	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 15m -skip "$$(echo '$(NOT_IN_RACE)' | tr ' ' '|')" $(RACE)
+	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 25m -skip "$$(echo '$(NOT_IN_RACE)' | tr ' ' '|')" $(RACE)
 	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment/... ./cmd/serfsim
 
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)

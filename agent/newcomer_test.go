@@ -71,7 +71,6 @@ func callsWithContext(a *Agent, key []byte) map[string]func(context.Context) err
 		"Broadcast":    func(ctx context.Context) error { return a.Broadcast(ctx, key) },
 		"Changed":      func(ctx context.Context) error { return errOf(a.Changed(ctx, a.View())) },
 		"CheckHealth":  a.CheckHealth,
-		"Figures":      func(ctx context.Context) error { return errOf(a.Figures(ctx)) },
 		"ForceLeave":   func(ctx context.Context) error { return a.ForceLeave(ctx, name(2), true) },
 		"InstallKey":   func(ctx context.Context) error { return errOf(a.InstallKey(ctx, other)) },
 		"Join":         func(ctx context.Context) error { return errOf(a.Join(ctx, seeds, false)) },
@@ -85,7 +84,6 @@ func callsWithContext(a *Agent, key []byte) map[string]func(context.Context) err
 		"RefreshTags":  a.RefreshTags,
 		"RemoveKey":    func(ctx context.Context) error { return errOf(a.RemoveKey(ctx, other)) },
 		"Respond":      func(ctx context.Context) error { return a.Respond(ctx, QueryID{}, nil) },
-		"Responds":     a.Responds,
 		"Send":         func(ctx context.Context) error { return a.Send(ctx, name(2), key) },
 		"SendDatagram": func(ctx context.Context) error { return a.SendDatagram(ctx, name(2), key) },
 		"SetKeyring":   func(ctx context.Context) error { return a.SetKeyring(ctx, ring) },
@@ -115,7 +113,8 @@ func TestEndedContextFailsEachMethodWithoutEffect(t *testing.T) {
 		calls, ended := callsWithContext(a, key), endedContexts(t)
 		for m := range reflect.TypeOf(a).Methods() {
 			takesContext := m.Type.NumIn() > 1 && m.Type.In(1) == reflect.TypeFor[context.Context]()
-			if takesContext && calls[m.Name] == nil {
+			isDeprecated := m.Name == "Figures" || m.Name == "Responds" // they call Metrics and CheckHealth
+			if takesContext && !isDeprecated && calls[m.Name] == nil {
 				t.Errorf("%s is missing in callsWithContext", m.Name)
 			}
 		}
