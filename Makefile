@@ -156,10 +156,10 @@ check-theirs: ## run the conformance tests against Debian's serf
 update: ## rewrite the generated files: tables and output in docs, transcripts, the list of exported names
 	@GO='$(GO)' TAGS='$(TAGS),long,real' sim/proof/update
 
-# The folders whose code starts goroutines; sim only has one in the text of a test. Of the packages that mostly simulate, the tests
+# The folders whose code starts goroutines; sim only has one in the text of a test, and swim in its example. Of the packages that mostly simulate, the tests
 # that run simulations in parallel are enough. The first command has -cpu 1 because the race detector of Go 1.26 can crash when two threads
 # run timers of one synctest bubble. The detector also finds races between goroutines that share a thread.
-RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
+RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e '/swim$$' -e /experiment -e /serfsim)
 # These would take half the time of this target. They repeat with many inputs, members or bytes what other tests run with a few.
 NOT_IN_RACE = TestAgentShowsNoSecret(InTheWrongPlace|OfTheWrongFile|OfAnySetting) TestEveryFlagIsDocumented TestTourWorksAsPrinted \
   TestAgentShowsNoTokenInPlaceOfAPath TestCommandsShowNoSecretInTheWrongPlace TestConfigurationsOfTheManualSuitProduction \
@@ -171,6 +171,7 @@ race: export GORACE += atexit_sleep_ms=0
 race: ## run the tests of concurrent packages with the race detector
 	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 25m -skip "$$(echo '$(NOT_IN_RACE)' | tr ' ' '|')" $(RACE)
 	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment/... ./cmd/serfsim
+	$(TEST) -tags $(TAGS) -race -timeout 8m -run Example ./swim
 
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)
 	@GO='$(GO)' TAGS='$(TAGS)' sim/proof/fuzz $(TIME) '$(FUZZ)' $(JOBS)
