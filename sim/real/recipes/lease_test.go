@@ -27,7 +27,8 @@ func testLateLeases(s *site) {
 	for _, h := range webs {
 		lb.await("serf members", h.Node+" +"+h.Bind+" +alive")
 	}
+	announced := time.Since(leasedAt)
 	lb.awaitList(webs...)
-	s.Logf("the list is right %.1f s after the leases", time.Since(leasedAt).Seconds())
+	s.Logf("the members are right %.1f s after the leases, and the file %.1f s", announced.Seconds(), time.Since(leasedAt).Seconds())
 	s.startTraffic(lb.host, "web1 web2 web3 web4")
 }
