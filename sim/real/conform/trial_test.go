@@ -216,7 +216,7 @@ func (t *trial) prepare(step string, run func()) {
 }
 
 // timed runs a step that a correct agent can fail if it, or a peer, is slow for a moment. After a
-// failure in that step, the check is repeated. A mistake fails each run.
+// failure in that step, the check is repeated, so a mistake that shows only by chance can pass.
 func (t *trial) timed(run func()) {
 	outer := t.isTimed
 	t.isTimed = true

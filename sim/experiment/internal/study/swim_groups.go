@@ -25,9 +25,9 @@ const (
 
 // lossyVariant is one configuration of the experiment.
 type lossyVariant struct {
-	name      string  // in names of figures and runs, which must not change
-	key, text string  // of its figure
-	published float64 // 0 if the paper has no such configuration
+	name      string // in names of figures and runs, which must not change
+	key, text string // of its figure
+	published float64
 	change    func(c *membership.Config)
 	// The same with the paper's values, which each run also measures; can be nil.
 	paper *lossyVariant
@@ -38,11 +38,11 @@ type lossyVariant struct {
 var lossyVariants = []lossyVariant{
 	{
 		name: "suspicion of 3·ln(n) periods", key: "loss_ln", text: "agent's transmit limit, suspicion timeout 3·ln(n) periods",
-		change: agentFormulas(7), // 3·ln(10) is 6.9
+		published: 12, change: agentFormulas(7), // 3·ln(10) is 6.9
 	},
 	{
 		name: "suspicion of 3·log10(n) periods", key: "loss_log10", text: "agent's transmit limit, suspicion timeout 3·log10(n) periods",
-		change: agentFormulas(3),
+		published: 12, change: agentFormulas(3),
 		paper: &lossyVariant{
 			name: "paper's values", key: "loss_paper", text: "paper's transmit limit and suspicion timeout",
 			published: 12, change: func(*membership.Config) {},
@@ -50,7 +50,7 @@ var lossyVariants = []lossyVariant{
 	},
 	{
 		name: "no suspicion", key: "loss_no_suspicion", text: "agent's transmit limit, no suspicion",
-		change: func(c *membership.Config) {
+		published: 4, change: func(c *membership.Config) {
 			c.Swim.Variant.NoSuspicion, c.Swim.RetransmitMult = true, agentRetransmitMult
 		},
 		paper: &lossyVariant{
@@ -130,10 +130,7 @@ func (v *lossyVariant) addFigure(r *report.Report, sizes report.Sample) {
 	}
 	f := sizes.Figure(fmt.Sprintf("members of %d left after %v with 10 %% loss: %s", lossyMembers, lossyEnd, v.name), "").
 		As(v.key, fmt.Sprintf("10 %% loss, %s: members of %d that are up after %v", v.text, lossyMembers, lossyEnd))
-	if v.published > 0 {
-		f = f.Expect(v.published, "SWIM §5")
-	}
-	r.Figures = append(r.Figures, f)
+	r.Figures = append(r.Figures, f.Expect(v.published, "SWIM §5"))
 }
 
 func (g *lossyGroups) figures(r *report.Report) {

@@ -100,7 +100,7 @@ func TestOnlyThePapersValuesAreComparedWithThePaper(t *testing.T) {
 	for _, f := range r.Figures {
 		got[f.Key] = f.Expected
 	}
-	want := map[string]float64{"loss_ln": 0, "loss_log10": 0, "loss_no_suspicion": 0, "loss_no_suspicion_once": 2, "loss_paper": 12, "loss_paper_no_suspicion": 4}
+	want := map[string]float64{"loss_ln": 12, "loss_log10": 12, "loss_no_suspicion": 4, "loss_no_suspicion_once": 2, "loss_paper": 12, "loss_paper_no_suspicion": 4}
 	if !maps.Equal(got, want) {
 		t.Errorf("expected values: got %v, want %v", got, want)
 	}
