@@ -28,8 +28,8 @@ type (
 	// [serf/agent/internal/release.Outcome].
 	Outcome = release.Outcome
 	// Cause says why a Result or a ReleaseSummary is as it is. See
-	// [serf/agent/run/internal/runcmd.Cause].
-	Cause = runcmd.Cause
+	// [serf/agent/run/internal/wire.Cause].
+	Cause = wire.Cause
 
 	// Release is one call of "serf release". See [serf/agent/run/internal/releasecmd.Release].
 	Release = releasecmd.Release

@@ -2,7 +2,6 @@ package release
 
 import (
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -62,7 +61,7 @@ func (c *Command) mayPassOver(r Result) bool {
 	}
 	switch r.Outcome {
 	case Skipped:
-		return strings.HasPrefix(r.Detail, DetailUnwritable)
+		return r.CannotStore
 	case Failed:
 		return true
 	case Unhealthy:

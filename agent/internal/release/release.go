@@ -131,6 +131,9 @@ type Result struct {
 	Revert Outcome
 	// Unanswered reports that the server has no turn, and that other servers have not replied.
 	Unanswered bool
+	// CannotStore reports that the server cannot write its file. It is not on the wire: the driver
+	// of the command derives it from Detail, which older servers send too.
+	CannotStore bool `codec:"-"`
 }
 
 // Parts of details that runs also produce or classify. They are on the wire.

@@ -134,7 +134,7 @@ func (c *Caller) Call(ctx context.Context, q *wire.Request, timeout time.Duratio
 		if r.Reply != nil || (isQuestion && isFutile) {
 			return r
 		}
-		if q.Seen != nil && q.Seen.State == wire.StateDraining && r.Last.Error == release.DetailLeft {
+		if q.Seen != nil && q.Seen.State == wire.StateDraining && wire.CauseOf(r.Last.Error).TargetLeft {
 			// The drain has ended with the agent, so no outcome will follow.
 			return r
 		}

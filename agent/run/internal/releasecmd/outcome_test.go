@@ -22,9 +22,9 @@ import (
 
 // These tests follow the results of the servers through the driver of a release to its caller.
 
-func wantCauses(c *runtest.ReleaseTrial, causes ...runcmd.Cause) {
+func wantCauses(c *runtest.ReleaseTrial, causes ...wire.Cause) {
 	c.World.T.Helper()
-	var got []runcmd.Cause
+	var got []wire.Cause
 	for _, name := range slices.Sorted(maps.Keys(c.Results)) {
 		got = append(got, c.Results[name].Cause)
 	}
@@ -41,7 +41,7 @@ func TestUndoOmitsAServerThatTheReleaseHasRepaired(t *testing.T) {
 			ExitStatus: 2, Problem: "the install has failed on n2", Servers: 3, Installed: []string{"n1"}, IsLeased: true,
 		})
 		c.WantResults("n0 failed: undone: reverted to v1", "n1 ok", "n2 unhealthy: check http: status 503; reverted to v1")
-		wantCauses(c, runcmd.Cause{Reverted: true}, runcmd.Cause{}, runcmd.Cause{Reverted: true})
+		wantCauses(c, wire.Cause{Reverted: true}, wire.Cause{}, wire.Cause{Reverted: true})
 		s.WantVersions("v1", "v2", "v1")
 	})
 }
@@ -58,7 +58,7 @@ func TestServiceThatWasDownForAWhileFailsTheRelease(t *testing.T) {
 			}
 		}
 		c.Want(2, "n0 unhealthy: was ok, but then: its service was down for a while; undone: reverted to v1", "n1 skipped")
-		wantCauses(c, runcmd.Cause{BrokeLate: true, Reverted: true}, runcmd.Cause{})
+		wantCauses(c, wire.Cause{BrokeLate: true, Reverted: true}, wire.Cause{})
 	})
 }
 
@@ -75,7 +75,7 @@ func TestSummaryNamesTheServersThatLackACommit(t *testing.T) {
 		testutil.WantEqual(s.T, "the summary", c.Perform(s.T.Context()), releasecmd.Summary{
 			ExitStatus: 3, Committed: true, Servers: 4, Installed: []string{"n0", "n2", "n3"}, Lacking: []string{"n4"},
 		})
-		wantCauses(c, runcmd.Cause{}, runcmd.Cause{}, runcmd.Cause{}, runcmd.Cause{}, runcmd.Cause{MemberFailed: true})
+		wantCauses(c, wire.Cause{}, wire.Cause{}, wire.Cause{}, wire.Cause{}, wire.Cause{MemberFailed: true})
 		testutil.WantEqual(s.T, "the state of n1", s.Servers[1].Status().State, "maintenance")
 	})
 }
@@ -90,7 +90,7 @@ func TestReleaseYieldsToALaterOneWithoutAnUndo(t *testing.T) {
 			}
 		}
 		testutil.WantEqual(s.T, "the summary", c.Perform(s.T.Context()), releasecmd.Summary{
-			ExitStatus: 2, Problem: "a later release has begun", Servers: 2, Installed: []string{"n0"}, Cause: runcmd.Cause{Superseded: true},
+			ExitStatus: 2, Problem: "a later release has begun", Servers: 2, Installed: []string{"n0"}, Cause: wire.Cause{Superseded: true},
 		})
 	})
 }
@@ -131,7 +131,7 @@ func TestCauseOfAnInstallThatMayGoOnSurvivesItsUndo(t *testing.T) {
 		c := s.Release("v1")
 		c.Timeout, c.HealthyFor = 3*time.Second, 0
 		testutil.WantEqual(s.T, "the problem", c.RunWith(0).Problem, "the outcome on n0 is unknown")
-		wantCauses(c, runcmd.Cause{MayGoOn: true})
+		wantCauses(c, wire.Cause{MayGoOn: true})
 	})
 }
 
@@ -158,7 +158,7 @@ func TestRelapseKeepsTheDetailsOfTheScript(t *testing.T) {
 		testutil.WantEqual(s.T, "the problem", c.Perform(s.T.Context()).Problem, "n0 no longer serves the release")
 		r := c.Results["n0"]
 		testutil.WantEqual(s.T, "the result", r, runcmd.Result{
-			Run: r.Run, Member: "n0", Outcome: wire.Unhealthy, Detail: r.Detail, Cause: runcmd.Cause{BrokeLate: true},
+			Run: r.Run, Member: "n0", Outcome: wire.Unhealthy, Detail: r.Detail, Cause: wire.Cause{BrokeLate: true},
 			Signer: "alice", ExitStatus: new(0), Duration: time.Second,
 		})
 		testutil.WantEqual(s.T, "whether the output was followed", slices.Contains(c.Followed, "n0 0 done"), true)
@@ -183,8 +183,8 @@ func TestResultsOfAReleaseHaveTheirCauses(t *testing.T) {
 		s.Change(func() { s.Servers[1].Broken = "v2" })
 		c := s.Release("v2")
 		c.Want(2, "n0 failed: undone: reverted to v1", "n1 unhealthy: check http: status 503; reverted to v1")
-		testutil.WantEqual(s.T, "an undo", c.Results["n0"].Cause, runcmd.Cause{Reverted: true})
-		testutil.WantEqual(s.T, "a revert", c.Results["n1"].Cause, runcmd.Cause{Reverted: true})
+		testutil.WantEqual(s.T, "an undo", c.Results["n0"].Cause, wire.Cause{Reverted: true})
+		testutil.WantEqual(s.T, "a revert", c.Results["n1"].Cause, wire.Cause{Reverted: true})
 
 		c = s.Release("v3")
 		later := make(chan struct{})
@@ -193,13 +193,13 @@ func TestResultsOfAReleaseHaveTheirCauses(t *testing.T) {
 			s.Release("v4").Want(0, "n0 ok", "n1 ok")
 		})
 		summary, _ := releasecmd.Release{Command: c.Command, MinUp: 1}.Run(s.T.Context())
-		testutil.WantEqual(s.T, "an overtaken release", summary.Cause, runcmd.Cause{Superseded: true})
+		testutil.WantEqual(s.T, "an overtaken release", summary.Cause, wire.Cause{Superseded: true})
 		<-later
 
 		s.Change(func() { s.Hosts[0].Duration = time.Hour })
 		c = s.Release("v5")
 		c.Timeout = 10 * time.Second
 		_, _ = releasecmd.Release{Command: c.Command}.Run(s.T.Context())
-		testutil.WantEqual(s.T, "a hung script", c.Results["n0"].Cause, runcmd.Cause{MayGoOn: true})
+		testutil.WantEqual(s.T, "a hung script", c.Results["n0"].Cause, wire.Cause{MayGoOn: true})
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"serf/agent/internal/sshsig/sshsigtest"
-	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/runtest"
 	"serf/agent/run/internal/wire"
 	"serf/sim/testutil"
@@ -45,7 +44,7 @@ func TestServerWithoutAReplyIsNotCalledDown(t *testing.T) {
 		testutil.WantEqual(s.T, "the exit status", c.Perform(s.T.Context()).ExitStatus, 1)
 		testutil.WantEqual(s.T, "the notes", c.Notes, []string{"n0: after 10 s, still waiting for its turn: " + why})
 		testutil.WantEqual(s.T, "the detail has the reason", strings.HasSuffix(c.Results["n0"].Detail, why), true)
-		testutil.WantEqual(s.T, "the cause", c.Results["n0"].Cause, runcmd.Cause{Unanswered: true})
+		testutil.WantEqual(s.T, "the cause", c.Results["n0"].Cause, wire.Cause{Unanswered: true})
 	})
 }
 

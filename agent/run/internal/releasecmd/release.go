@@ -47,7 +47,7 @@ type Summary struct {
 	// Lacking are the servers that cause the exit status 3.
 	Lacking []string
 	// Cause can have Superseded, and Interrupted if that is the Problem.
-	Cause runcmd.Cause
+	Cause wire.Cause
 	// IsLeased reports that servers give up the version by themselves unless it is committed.
 	// IsRollback reports that they do not, because it was first wanted before the wanted version.
 	IsLeased, IsRollback bool
@@ -66,7 +66,7 @@ func newSummary(s *release.Summary) Summary {
 	return Summary{
 		ExitStatus: s.ExitStatus, Committed: s.Committed, Problem: s.Problem, TooFew: s.TooFew,
 		Servers: s.Servers, Installed: s.Installed, Lacking: s.Lacking,
-		Cause:    runcmd.Cause{Superseded: s.Superseded, Interrupted: s.Interrupted},
+		Cause:    wire.Cause{Superseded: s.Superseded, Interrupted: s.Interrupted},
 		IsLeased: s.Purpose == release.ForLease, IsRollback: s.Purpose == release.ForRollback,
 	}
 }

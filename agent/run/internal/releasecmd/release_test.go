@@ -12,7 +12,6 @@ import (
 	"serf/agent/internal/release"
 	"serf/agent/internal/runlink"
 	"serf/agent/run/internal/releasecmd"
-	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/runtest"
 	"serf/agent/run/internal/wire"
 	"serf/sim/testutil"
@@ -197,7 +196,7 @@ func TestRestartDuringAnInstallDrainsAndReverts(t *testing.T) {
 		ctx, cancel := context.WithTimeout(s.T.Context(), 2*time.Second)
 		defer cancel()
 		summary, _ := releasecmd.Release{Command: c.Command, Canaries: c.Canaries}.Run(ctx)
-		testutil.WantEqual(s.T, "the summary", summary, releasecmd.Summary{ExitStatus: 2, Problem: "the command was interrupted", Servers: 1, Installed: c.Canaries, Cause: runcmd.Cause{Interrupted: true}})
+		testutil.WantEqual(s.T, "the summary", summary, releasecmd.Summary{ExitStatus: 2, Problem: "the command was interrupted", Servers: 1, Installed: c.Canaries, Cause: wire.Cause{Interrupted: true}})
 		s.RestartServer(1)
 		testutil.WantEqual(s.T, "drained at the start", s.Servers[1].IsDrained(), true)
 		s.Pass(10 * time.Second)

@@ -3,6 +3,7 @@ package releasecmd_test
 import (
 	"context"
 	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +49,14 @@ func TestStopOfACommittedRollbackComesTooLate(t *testing.T) {
 			[]any{2, "the stop has come too late: the release of v1 by alice is committed, and the servers finish it by themselves"})
 		s.Pass(time.Minute)
 		s.WantVersions("v1", "v1", "v1")
+	})
+}
+
+func TestRollbackPassesOverAServerThatCannotWriteItsFile(t *testing.T) {
+	inRollbackSite(t, func(s *runtest.ReleaseSite) {
+		testutil.Require(s.T, errors.Join(os.Remove(s.Servers[0].Path), os.Mkdir(s.Servers[0].Path, 0o700)))
+		testutil.WantEqual(s.T, "Lacking", s.Release("v1").Perform(s.T.Context()).Lacking, []string{"n0"})
+		s.WantVersions("v2", "v1", "v1")
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"serf/agent/internal/release"
-	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/wire"
 )
 
@@ -69,10 +68,10 @@ func (w *waits) set(server string, kind waitKind, text string) *wait {
 func (w *waits) noteReply(server string, r *wire.Reply) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch {
+	switch cause := wire.CauseOf(r.Detail); {
 	case r.Reverts:
 		w.set(server, waitRevert, r.Detail)
-	case r.State == wire.StateDraining && runcmd.CauseOf(r.Detail).Balancer:
+	case r.State == wire.StateDraining && cause.Balancer:
 		w.set(server, waitDrain, r.Detail)
 	case r.State == wire.StateDraining && r.Detail != "":
 		w.set(server, waitTurn, release.WaitsForTurn)
@@ -80,7 +79,7 @@ func (w *waits) noteReply(server string, r *wire.Reply) {
 		w.set(server, waitDrain, "its drain")
 	case r.State == wire.StateRunning:
 		w.set(server, waitScript, "its script")
-	case r.Detail == release.WaitsForLasting:
+	case cause.IsLasting:
 		w.set(server, waitLasting, r.Detail)
 	default:
 		w.set(server, waitCheck, "its check to pass: "+r.Detail)

@@ -98,7 +98,7 @@ func (b *drainBarrier) await(t *target, result *wire.Reply, awaited []string) *w
 		case r.preparing.Err() != nil:
 			// After Ctrl-C, the service may come back or stay down. The interruption may itself
 			// have caused the latest problem, so the previous problem is reported.
-			result.State, result.Detail = wire.Unknown, detailEndedBefore+"it was back: "+cmp.Or(seen, problem)
+			result.State, result.Detail = wire.Unknown, wire.DetailEndedBefore+"it was back: "+cmp.Or(seen, problem)
 			return result
 		case time.Since(began) >= wire.ReturnTimeout:
 			result.State, result.Detail = wire.Unhealthy, "not back after "+runlink.FormatDuration(wire.ReturnTimeout)+": "+problem

@@ -8,7 +8,3 @@ const (
 	GossipDelay   = gossipDelay
 	SurveyTimeout = surveyTimeout
 )
-
-var (
-	DescribeStatus = describeStatus
-)

@@ -305,7 +305,7 @@ func (r *runner) finish(t *target, last *wire.Reply) {
 		result = t.describeScript(last)
 	}
 	result.Run, result.Member, result.Outcome, result.Detail = hex.EncodeToString(r.manifest.ID), t.name, last.State, last.Detail
-	result.KeyRejected, result.Cause = last.RejectsKey(), CauseOf(last.Detail)
+	result.KeyRejected, result.Cause = last.RejectsKey(), wire.CauseOf(last.Detail).Cause
 	if last.State == wire.OK {
 		r.watch.add(t, result)
 	}

@@ -96,7 +96,7 @@ func (t *target) prepare(ctx context.Context, q *wire.Request, limit caller.Sema
 		return wire.Refusal(wire.Unsupported, "unexpected reply")
 	case q.Version == wire.ReleaseVersion && r.RejectsVersion():
 		return wire.Refusal(wire.Unsupported, wire.DetailNoReleases)
-	case r.State == wire.Unsupported && r.Detail == "the member supports only version 1 of serf run":
+	case r.State == wire.Unsupported && wire.CauseOf(r.Detail).HasOnlyFirstVersion:
 		return wire.Refusal(wire.Unsupported, "an older version without -drain, -healthy-for and -stop")
 	}
 	if refused := t.refuseOlder(r.Reply); refused != nil {
@@ -217,7 +217,7 @@ func (t *target) tryStart(last bool) *wire.Reply {
 	answer := r.caller.Call(r.following, t.start, timeout, nil)
 	t.uncertain = t.uncertain || answer.Repeated
 	if answer.Reply == nil {
-		return warnOfStart(t.withoutReply(timeout, answer.Last), r.Drain > 0 && answer.Last.Error != release.DetailLeft)
+		return warnOfStart(t.withoutReply(timeout, answer.Last), r.Drain > 0 && !wire.CauseOf(answer.Last.Error).TargetLeft)
 	}
 	return answer.Reply
 }
@@ -292,7 +292,7 @@ func (t *target) follow(last *wire.Reply) *wire.Reply {
 		}
 		next = time.Now().Add(min(backoff, q.Hold))
 		answer := t.poll(q, timeout, isDraining)
-		if answer.Reply == nil && isDraining && answer.Last.Error == release.DetailLeft {
+		if answer.Reply == nil && isDraining && wire.CauseOf(answer.Last.Error).TargetLeft {
 			// The script may just have started.
 			return &wire.Reply{State: wire.Unknown, Detail: release.DetailLeft}
 		}
@@ -416,7 +416,7 @@ func (t *target) refuseOlder(answer *wire.Reply) *wire.Reply {
 	wouldRun := answer.State == wire.StatePrepared || answer.State == wire.Busy
 	usesChecks := r.Drain > 0 || r.WaitHealthy > 0
 	switch {
-	case answer.Detail == wire.DetailTagsDiffer && len(wire.ServicesDown(t.tags, r.Service)) > 0:
+	case wire.CauseOf(answer.Detail).TagsDiffer && len(wire.ServicesDown(t.tags, r.Service)) > 0:
 		// An operator repairs a service that is down. Without -node, the command adds a filter on
 		// port_NAME, but the member now has down_NAME. An older member does not take one for the
 		// other, and its "tags do not match" would hide the remedy.

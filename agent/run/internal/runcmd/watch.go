@@ -166,7 +166,7 @@ func (w *watch) examine(ctx context.Context, m okMember, listed wire.Member) *wi
 
 // describeStatus describes a member that is not alive. status is empty if it is not in the list.
 func describeStatus(status string) string {
-	return cmp.Or(wire.GoneDetail(status), "member is "+cmp.Or(status, "not known"))
+	return cmp.Or(wire.GoneDetail(status), wire.DetailStatus+cmp.Or(status, "not known"))
 }
 
 // ask asks m for the state of its checks. It waits while a check is about to go down, or has no
@@ -196,7 +196,7 @@ func (w *watch) ask(ctx context.Context, m okMember) *wire.Reply {
 			return wire.Refusal(wire.Unhealthy, "%s", answer.Detail)
 		case !answer.Stale || waited > passAgeMax:
 			// An attempt has failed or seems to hang. Ctrl-C must not leave this member ok.
-			ifInterrupted = wire.Refusal(wire.Unknown, "%sits checks had decided: %s", detailEndedBefore, answer.Detail)
+			ifInterrupted = wire.Refusal(wire.Unknown, "%sits checks had decided: %s", wire.DetailEndedBefore, answer.Detail)
 		}
 		wire.Pause(ctx, c.BackoffMax, nil)
 	}
@@ -226,6 +226,6 @@ func (w *watch) relapse(m okMember, state *wire.Reply) {
 		r.mu.Unlock()
 	}
 	m.result.Outcome, m.result.Detail = state.State, release.DetailRelapse+state.Detail
-	m.result.Cause = CauseOf(m.result.Detail)
+	m.result.Cause = wire.CauseOf(m.result.Detail).Cause
 	r.tell(func(f Follower) { f.Relapsed(m.result) })
 }

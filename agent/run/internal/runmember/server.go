@@ -97,7 +97,7 @@ func (s *Server) Reply(ctx context.Context, r runlink.Request) *wire.Reply {
 	isTooLong := len(q.Keys) > wire.OfferedMax || len(q.Payload) > wire.PayloadBytesMax
 	switch {
 	case err == nil && (q.Version < wire.FirstVersion || q.Version > wire.LatestVersion):
-		return wire.Refusal(wire.Unsupported, "the member supports only versions %d to %d of serf run", wire.FirstVersion, wire.LatestVersion)
+		return wire.Refusal(wire.Unsupported, wire.DetailOnlyVersion+"s %d to %d of serf run", wire.FirstVersion, wire.LatestVersion)
 	case err != nil || (!isQuestion && !q.Run.IsValid()) || isTooLong:
 		return wire.Refusal(wire.Unsupported, "the member cannot read the request")
 	case q.Member != s.agent.Name():

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"serf/agent/internal/release"
 	"serf/eventbus"
@@ -44,25 +43,6 @@ func (r *Reply) InProgress() bool {
 	return r.State == StateDraining || r.State == StateRunning || r.State == StateChecking
 }
 
-// Details, or their beginnings, that a command recognizes. Agents of all versions send them, so
-// they must not be reworded.
-const (
-	DetailNeedsSignature = "needs a signature"
-	DetailKeyNotAllowed  = "key is not allowed"
-	DetailRecordOf       = "record of " // followed by "VERSION: " and another detail
-	DetailTagsDiffer     = "its tags do not match"
-	DetailNotKnown       = "member is not known"
-	DetailRestarted      = "the agent restarted"
-	DetailPassedAfter    = "its checks passed only after "
-	DetailReplaced       = "another run has started after the command had stopped asking"
-	// DetailNoSigners is a denial that no line in the file would remedy.
-	DetailNoSigners = DetailKeyNotAllowed + ": its allowed_signers_file is unusable; see its log"
-	// DetailNoReply describes a member that closes each stream.
-	DetailNoReply = "no reply: HashiCorp Serf or an older version"
-	// DetailSilentBalancer begins the cause for a load balancer that a server cannot reach.
-	DetailSilentBalancer = "its agent does not reply"
-)
-
 // GoneDetail describes a member that has failed or left. It returns "" for other statuses.
 func GoneDetail(status string) string {
 	switch status {
@@ -75,19 +55,11 @@ func GoneDetail(status string) string {
 }
 
 // RejectsKey reports whether the member has denied the run because it allows none of the keys.
-func (r *Reply) RejectsKey() bool {
-	reason := r.Detail
-	if strings.HasPrefix(reason, DetailRecordOf) {
-		// A server in maintenance rejects the key only at the commit, and names the record first.
-		_, reason, _ = strings.Cut(reason, ": ")
-	}
-	isAboutKey := strings.HasPrefix(reason, DetailKeyNotAllowed) || reason == DetailNeedsSignature
-	return r.State == Denied && isAboutKey && reason != DetailNoSigners
-}
+func (r *Reply) RejectsKey() bool { return r.State == Denied && CauseOf(r.Detail).RejectsKey }
 
 // RejectsVersion reports whether the member does not know the version of the request.
 func (r *Reply) RejectsVersion() bool {
-	return r.State == Unsupported && strings.HasPrefix(r.Detail, "the member supports only version")
+	return r.State == Unsupported && CauseOf(r.Detail).RejectsVersion
 }
 
 // OutputAfter returns the part of some output that follows its first n bytes, and the number of

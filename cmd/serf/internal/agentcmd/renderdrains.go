@@ -17,7 +17,7 @@ import (
 // server back since its last one.
 const drainReportAgeMax = 3 * time.Second
 
-// noOtherServer is part of the cause if a drain would empty a list. runcmd.CauseOf reads it, also
+// noOtherServer is part of the cause if a drain would empty a list. wire.CauseOf reads it, also
 // in older commands, so it must not be reworded.
 const noOtherServer = "has no other working server"
 

@@ -1,23 +1,21 @@
-package runcmd_test
+package wire_test
 
 import (
 	"testing"
 
-	"serf/agent/internal/release"
-	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/wire"
 	"serf/sim/testutil"
 )
 
 // The texts are those of released agents, and are typed out so that a rewording fails here.
 func TestDetailsOfReleasedAgentsHaveTheirCauses(t *testing.T) {
-	for detail, want := range map[string]runcmd.Cause{
+	for detail, want := range map[string]wire.Cause{
 		"check http: status 502":                                       {},
 		"member is failed":                                             {MemberFailed: true},
 		"was ok, but then: member is failed":                           {MemberFailed: true, BrokeLate: true},
 		"was ok, but then: member has left":                            {MemberLeft: true, BrokeLate: true},
 		"member has left undrained":                                    {MemberLeft: true},
-		runcmd.DescribeStatus("leaving"):                               {MemberLeft: true},
+		"member is leaving":                                            {MemberLeft: true},
 		"the agent restarted":                                          {AgentRestarted: true},
 		"check http: status 502, after it had passed":                  {BrokeLate: true},
 		"check http: paused until the tag port_http is set":            {CheckPaused: true},
@@ -39,16 +37,32 @@ func TestDetailsOfReleasedAgentsHaveTheirCauses(t *testing.T) {
 		},
 		"no reply: HashiCorp Serf or an older version": {NoReply: true},
 	} {
-		testutil.WantEqual(t, detail, runcmd.CauseOf(detail), want)
+		testutil.WantEqual(t, detail, wire.CauseOf(detail).Cause, want)
 	}
 }
 
 // These decide the next step of the protocol, and so are read before there is a Result.
 func TestDetailsThatSteerTheProtocolKeepTheirText(t *testing.T) {
-	for _, detail := range []string{"needs a signature", "key is not allowed", "record of v1: key is not allowed"} {
-		testutil.Want(t, detail, (&wire.Reply{State: wire.Denied, Detail: detail}).RejectsKey(), true)
+	for detail, want := range map[string]wire.FullCause{
+		"needs a signature":                {RejectsKey: true},
+		"key is not allowed":               {RejectsKey: true},
+		"record of v1: key is not allowed": {RejectsKey: true},
+		"key is not allowed: its allowed_signers_file is unusable; see its log": {},
+
+		"the member supports only version 1 of serf run":       {RejectsVersion: true, HasOnlyFirstVersion: true},
+		"the member supports only versions 1 to 3 of serf run": {RejectsVersion: true},
+
+		"cannot write release_file: no space left":             {CannotStore: true},
+		"installed v2, but cannot write release_file: timeout": {},
+
+		"its tags do not match":     {TagsDiffer: true},
+		"its check to keep passing": {IsLasting: true},
+		"member is not known":       {TargetNotKnown: true},
+		"member has left":           {TargetLeft: true},
+		"member has left undrained": {},
+	} {
+		got := wire.CauseOf(detail)
+		got.Cause = wire.Cause{}
+		testutil.WantEqual(t, detail, got, want)
 	}
-	testutil.Want(t, "an older member", (&wire.Reply{State: wire.Unsupported, Detail: "the member supports only version 1 of serf run"}).RejectsVersion(), true)
-	testutil.WantList(t, "the other details", []string{wire.DetailTagsDiffer, wire.DetailNotKnown, wire.DetailNoSigners, release.WaitsForLasting},
-		"its tags do not match", "member is not known", "key is not allowed: its allowed_signers_file is unusable; see its log", "its check to keep passing")
 }
