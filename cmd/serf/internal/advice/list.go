@@ -39,8 +39,8 @@ func Uncommitted(o run.ReleaseOverview) (all []Line) {
 	return all
 }
 
-// The marks of a version that a rollback has replaced. A full history may have lost the entry that
-// tells a rollback from a second try.
+// The marks of a version that a rollback has replaced. The second is for the older half of a full
+// history, which may have lost the entry that tells a rollback from a second try.
 const (
 	RolledBack         = "rolled back"
 	ProbablyRolledBack = "probably rolled back"
@@ -64,7 +64,7 @@ func Mark(history []run.WantedVersion, i int) string {
 	switch {
 	case !isFollowedByRollback(history, i) && !isFollowedByRollback(history, latest):
 		return ""
-	case len(history) >= historyMax:
+	case len(history) >= historyMax && firstEntry(history, i) >= historyMax/2:
 		return ProbablyRolledBack
 	}
 	return RolledBack
@@ -76,20 +76,22 @@ func isFollowedByRollback(history []run.WantedVersion, i int) bool {
 	if i == 0 {
 		return false
 	}
-	// first returns where the version of entry n was first wanted. A higher index is earlier.
-	first := func(n int) int {
-		for earliest := len(history) - 1; ; earliest-- {
-			if history[earliest].Version == history[n].Version {
-				return earliest
-			}
-		}
-	}
+	first := func(n int) int { return firstEntry(history, n) }
 	if len(history) >= historyMax && first(i-1) >= len(history)-edgeEntries {
 		return false
 	}
 	wasReplacedByOlder := func(n int) bool { return first(n-1) > first(n) }
 	lastTry := i + slices.IndexFunc(history[i:], func(w run.WantedVersion) bool { return w.Version == history[i-1].Version })
 	return wasReplacedByOlder(i) && !wasReplacedByOlder(lastTry)
+}
+
+// firstEntry returns where the version of entry n was first wanted. A higher index is earlier.
+func firstEntry(history []run.WantedVersion, n int) int {
+	for earliest := len(history) - 1; ; earliest-- {
+		if history[earliest].Version == history[n].Version {
+			return earliest
+		}
+	}
 }
 
 // ListHints returns the hints of "serf release -list". A status does not say why a server is

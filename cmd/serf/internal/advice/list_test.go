@@ -24,6 +24,11 @@ func TestOnlyARollbackMarksAVersion(t *testing.T) {
 	}
 }
 
+func TestLatestRollbackOfAFullHistoryHasAPlainMark(t *testing.T) {
+	history := historyOf(strings.Fields("v19 v20 v19 v18 v17 v16 v15 v14 v13 v12")...)
+	testutil.Want(t, "the mark of v20", Mark(history, 1), RolledBack)
+}
+
 // Further releases push a rollback and a second try out of the history.
 func TestMarkNeverMovesToAnotherVersion(t *testing.T) {
 	for _, start := range []string{"a b good bad good bad", "a b good other bad good bad"} {
