@@ -39,7 +39,10 @@ func detectionTime(t *testing.T, seed uint64, fakes int, limit time.Duration, v 
 	w := newWorld(t, Options{Seed: seed, Hosts: realHosts, Network: lan, Direct: true, Cluster: &c})
 	form(t, w)
 	w.Run(30 * time.Second)
-	announceFakes(t, w, int(seed)%victim, fakes)
+	// One host would gossip mostly to the fakes, so the others might get none of them in time.
+	for i := range realHosts {
+		announceFakes(t, w, i, fakes)
+	}
 	w.Run(20 * time.Second)
 	reports, crashed := 0, w.Now()
 	w.Observe = func(_ int, e *membership.Effect) {
