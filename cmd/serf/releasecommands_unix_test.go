@@ -196,7 +196,17 @@ var storiesOfStops = []story{
 		testutil.Want(s, "the version of web2", s.read("web2.version"), "harmful")
 		s.followTo(stop, "v1")
 	}},
-	{advice.RollBackAfterStop, "RollBackAfterStop", func(s *stage) {
+	{advice.RollBackAfterStop, "RollBackAfterStop/fix", func(s *stage) {
+		s.serve(2, "v1", "v2")
+		s.set("v2.broken")
+		s.awaitUp()
+		c, _ := s.holdRelease("web2", "v3")
+		s.awaitList(`web1 +v3 +serving`)
+		stop := s.end(s.stopRelease(""), 0, `^No server is known to serve the wanted version v2\. Only if it works`)
+		s.end(c, 2)
+		s.followTo(stop, "v1")
+	}},
+	{advice.RollBackAfterStop, "RollBackAfterStop/canary", func(s *stage) {
 		s.serve(2, "v1", "v2", "bad", "v2")
 		s.end(s.release("-node=web1 v3"), 0)
 		s.set("v2.broken")

@@ -95,7 +95,7 @@ func (r Release) fateOfRollback() []Line {
 		if len(restart) == 0 {
 			return lines(failure)
 		}
-		return lines(failure, restart[0], linef("If %s itself is bad, repeat the rollback then instead: %s", r.wanted(), r.repeat(RetryRollback)))
+		return lines(failure, restart[0], linef("If %s itself is bad, repeat the rollback then instead: %s", r.wanted(), r.afterEmergency().repeat(RetryRollback)))
 	case len(r.Summary.Installed) > 0:
 		return append(lines(linef(isOver+"Unless %s is the cause, repeat: %s", r.Version, r.repeat(RepeatRollback))), restart...)
 	}
@@ -107,7 +107,7 @@ func (r Release) abandon() Line {
 	if r.wanted() == "" || r.hasWantedDied() || len(r.servers(isDownAfterInstall)) > 0 {
 		return Line{}
 	}
-	return r.withoutHurry().offer("To abandon it", AbandonRollback, r.wanted())
+	return r.afterEmergency().offer(r.describeReturn("To abandon it"), AbandonRollback, r.wanted())
 }
 
 // restart is for a needless rollback or fix while the database is away. An application that cannot
@@ -118,7 +118,7 @@ func (r Release) restart() Line {
 		return Line{}
 	}
 	return linef("After a shared cause, such as a database, %s may stay down for minutes. When it is over, start the wanted version again: %s",
-		listNames(down), r.withoutHurry().release(RestartWanted, r.wanted()))
+		listNames(down), r.afterEmergency().release(RestartWanted, r.wanted()))
 }
 
 // fateOfCommit is fate for a rollback that is committed.
@@ -127,7 +127,7 @@ func (r Release) fateOfCommit() []Line {
 	if len(r.servers(isServing)) == 0 {
 		return lines(
 			linef(isWanted+"No server is known to serve, so look for a shared cause, such as a database.", r.Version),
-			linef("When that is over, and unless %s is the cause, repeat: %s", r.Version, r.repeat(FinishAfterOutage)),
+			linef("When that is over, and unless %s is the cause, repeat: %s", r.Version, r.afterEmergency().repeat(FinishAfterOutage)),
 		)
 	}
 	if down := listNames(r.servers(isDownAfterInstall)); down != "" {
@@ -180,7 +180,7 @@ func (r Release) wayBack() Line {
 	case r.hasWantedDied() && fallback != "" && fallback != r.Version:
 		return r.offer("To roll back to the version before "+wanted, RollBackPastWanted, fallback)
 	case len(s.Installed) > 0 && r.Version != wanted && !r.hasWantedDied():
-		return r.offer("To roll back now", ReturnToWanted, wanted, r.Canaries...)
+		return r.offer(r.describeReturn("To roll back now"), ReturnToWanted, wanted, r.Canaries...)
 	}
 	return linef("The wanted version is still %s.", wanted)
 }
@@ -210,6 +210,10 @@ func (r Release) wayBackFromCommit() Line {
 // ran by mistake.
 func (r Release) describeRollBack() string {
 	earlier, beforeFirstTry := r.earlier(), versionAt(r.Overview.History, 3)
+	if firstEntry(r.Overview.History, 0) > firstEntry(r.Overview.History, 1) {
+		// The earlier version is the newer one, so the operator may have fled it.
+		return "This release has replaced " + earlier + ". To return to that"
+	}
 	if versionAt(r.Overview.History, 2) != r.Version || beforeFirstTry == earlier || beforeFirstTry == "" {
 		return "To roll back"
 	}

@@ -186,6 +186,38 @@ func TestWayForwardKeepsTheLastServerInService(t *testing.T) {
 	}
 }
 
+func TestNoCommandForAfterAnOutageIsHurried(t *testing.T) {
+	for _, isCommitted := range []bool{false, true} {
+		r := Release{Service: "http", Version: "v1", Batch: 3, Flags: []Flag{{"batch", "100%"}, {"min-up", "0"}}}
+		r.Summary = run.ReleaseSummary{ExitStatus: 2, IsRollback: true, Committed: isCommitted, Servers: 3, Installed: []string{"a"}}
+		r.Overview.Servers = []run.ReleaseStatus{{Member: "a", Version: "unfinished", State: "down", FailedVersion: "v1"}}
+		r.Overview.History = historyOf("v2", "v1")
+		want := []string{"serf release -service=http v2", "serf release -service=http v1"}
+		if isCommitted {
+			want = want[1:]
+		}
+		var got []string
+		for _, line := range r.fate() {
+			for _, c := range line.Commands() {
+				got = append(got, c.String())
+			}
+		}
+		testutil.WantList(t, "the commands", got, want...)
+	}
+}
+
+// One server has an earlier fix, and no server has the wanted version any more.
+func TestReturnToAVersionThatNoServerServesHasACaution(t *testing.T) {
+	for wasUp, want := range map[bool]string{
+		true: "To roll back now", false: "No server is known to serve the wanted version v2. Only if it works, return to it",
+	} {
+		r := Release{Service: "http", Version: "v4", WasUp: map[string]bool{"a": true, "b": wasUp}}
+		r.Summary = run.ReleaseSummary{ExitStatus: 2, Installed: []string{"b"}}
+		r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{{Member: "a", Version: "v3", State: "serving"}}, History: historyOf("v2", "v1")}
+		testutil.Want(t, "the way back", r.wayBack().String(), want+": serf release -service=http v2")
+	}
+}
+
 func TestFailedFixSkipsTheVersionThatWasRolledBack(t *testing.T) {
 	r := Release{Service: "http", Version: "v3", Summary: run.ReleaseSummary{ExitStatus: 2}}
 	r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{{Version: "v1", State: "down"}}, History: historyOf("v1", "v2", "v1", "v0")}
@@ -200,6 +232,12 @@ func TestSecondTryNamesBothVersionsBeforeIt(t *testing.T) {
 		r.Overview.History = historyOf("v5", "v1", "v5", before, "v1")
 		testutil.Want(t, "the way back", r.wayBack().String(), want+"serf release -service=http v1")
 	}
+}
+
+func TestReturnToANewerVersionIsNotCalledARollback(t *testing.T) {
+	r := Release{Service: "http", Version: "v4", Summary: run.ReleaseSummary{Committed: true}}
+	r.Overview.History = historyOf("v4", "v5", "v3", "v4", "v2", "v3", "v2", "v1")
+	testutil.Want(t, "the way back", r.wayBack().String(), "This release has replaced v5. To return to that: serf release -service=http v5")
 }
 
 func TestFailedFixInAnOutageSaysHowToStartAgain(t *testing.T) {

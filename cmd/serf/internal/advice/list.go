@@ -49,9 +49,9 @@ const (
 const (
 	// historyMax is the number of wanted versions that servers remember.
 	historyMax = 10
-	// edgeEntries is the number of the oldest entries of a full history that are no evidence. If
-	// the first v1 of "v1 v2 v1 v2" is lost, the second try of v2 looks like a rollback.
-	edgeEntries = 2
+	// edgeEntries is the number of the oldest entries of a full history that are no evidence.
+	// If the first v1 of "v1 v2 v1 v2" is lost, the second try of v2 looks like a rollback from v1.
+	edgeEntries = 3
 )
 
 // Mark returns a mark if a rollback has replaced entry i of a history, or the latest entry of its
@@ -77,7 +77,7 @@ func isFollowedByRollback(history []run.WantedVersion, i int) bool {
 		return false
 	}
 	first := func(n int) int { return firstEntry(history, n) }
-	if len(history) >= historyMax && first(i-1) >= len(history)-edgeEntries {
+	if len(history) >= historyMax && i >= len(history)-edgeEntries {
 		return false
 	}
 	wasReplacedByOlder := func(n int) bool { return first(n-1) > first(n) }

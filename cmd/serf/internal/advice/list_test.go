@@ -25,8 +25,14 @@ func TestOnlyARollbackMarksAVersion(t *testing.T) {
 }
 
 func TestLatestRollbackOfAFullHistoryHasAPlainMark(t *testing.T) {
-	history := historyOf(strings.Fields("v19 v20 v19 v18 v17 v16 v15 v14 v13 v12")...)
-	testutil.Want(t, "the mark of v20", Mark(history, 1), RolledBack)
+	for _, versions := range []string{"v19 bad v19 v18 v17 v16 v15 v14 v13 v12", "v1 bad v1 v4 v1 v3 v1 v2 v1 v0", "v1 bad v8 v7 v6 v5 v4 v3 v2 v1"} {
+		testutil.Want(t, versions, Mark(historyOf(strings.Fields(versions)...), 1), RolledBack)
+	}
+}
+
+func TestRollbackFromAVersionThatWasAlsoWantedLongAgoHasAMark(t *testing.T) {
+	history := historyOf(strings.Fields("v3 v4 v9 v8 v7 v6 v5 v4 v3 v2")...)
+	testutil.Want(t, "the mark of v4", Mark(history, 1), ProbablyRolledBack)
 }
 
 // Further releases push a rollback and a second try out of the history.

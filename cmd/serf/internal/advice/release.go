@@ -91,21 +91,11 @@ func (r Release) release(purpose Purpose, version string, canaries ...string) Co
 	return c.argument(version)
 }
 
-// withoutHurry returns r without a -batch that takes out half of the servers or more. It is for
-// a command that is run after the emergency, when the remaining servers may not carry the load.
-func (r Release) withoutHurry() Release {
-	if r.Batch >= r.Summary.Servers/2 {
-		r.Flags = slices.DeleteFunc(slices.Clone(r.Flags), func(f Flag) bool { return f.Name == "batch" })
-	}
-	return r
-}
-
-// afterEmergency is like withoutHurry, but also keeps the last server from going out.
+// afterEmergency returns r without the flags that take out half of the servers or more, or the last
+// one. It is for a command that is run later, when the servers may carry requests again.
 func (r Release) afterEmergency() Release {
-	r = r.withoutHurry()
-	if r.MinUp == 0 && r.Summary.Servers > 1 {
-		r.Flags = slices.DeleteFunc(slices.Clone(r.Flags), func(f Flag) bool { return f.Name == "min-up" })
-	}
+	isHurried := map[string]bool{"batch": r.Batch >= r.Summary.Servers/2, "min-up": r.MinUp == 0 && r.Summary.Servers > 1}
+	r.Flags = slices.DeleteFunc(slices.Clone(r.Flags), func(f Flag) bool { return isHurried[f.Name] })
 	return r
 }
 

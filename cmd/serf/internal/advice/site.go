@@ -69,10 +69,28 @@ func (r Release) failedOn(version string) []string {
 // hasWantedDied reports whether no server serves the wanted version, and one is down with it or all
 // were down before the release.
 func (r Release) hasWantedDied() bool {
-	has := func(state string) bool {
-		return slices.ContainsFunc(r.Overview.Servers, func(s run.ReleaseStatus) bool { return s.State == state && s.Version == r.wanted() })
+	return !r.hasWanted("serving") && (r.hasWanted("down") || r.wereAllDown())
+}
+
+// isWantedInDoubt reports whether nothing shows that the wanted version works. If it has died and a
+// fix is cut off, no server has it any more, and a return would replace the fix where that works.
+func (r Release) isWantedInDoubt() bool {
+	wereAllUp := len(r.WasUp) > 0 && !slices.Contains(slices.Collect(maps.Values(r.WasUp)), false)
+	return !r.hasWanted("serving") && !wereAllUp
+}
+
+// hasWanted reports whether a server is in the state with the wanted version.
+func (r Release) hasWanted(state string) bool {
+	return slices.ContainsFunc(r.Overview.Servers, func(s run.ReleaseStatus) bool { return s.State == state && s.Version == r.wanted() })
+}
+
+// describeReturn returns the text before a command that releases the wanted version. That is usual,
+// unless the version is in doubt.
+func (r Release) describeReturn(usual string) string {
+	if r.isWantedInDoubt() {
+		return "No server is known to serve the wanted version " + r.wanted() + ". Only if it works, return to it"
 	}
-	return !has("serving") && (has("down") || r.wereAllDown())
+	return usual
 }
 
 // wereAllDown reports whether no server had the service up when the command started.

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -57,23 +58,34 @@ func (r Release) stays() (all []Line) {
 	if !isLeftOver {
 		return nil
 	}
-	return append(all, r.wayBackFromStop())
+	return append(all, r.waysBackFromStop()...)
 }
 
-func (r Release) wayBackFromStop() Line {
+func (r Release) waysBackFromStop() []Line {
 	// A stop comes while servers are drained or revert, which says nothing about a version.
 	r.WasUp = nil
 	isUnsettled := len(r.servers(func(s run.ReleaseStatus) bool { return s.State == "installing" })) > 0
-	switch wanted, fallback := r.wanted(), r.fallback(); {
-	case wanted == "":
-		return linef("No version is committed, so release the one that the servers should have.")
-	case isUnsettled || !r.hasWantedDied():
-		return r.offer("To return to the wanted version"+usualFlags, ReturnAfterStop, wanted, r.lackingWanted()...)
-	case fallback == "" || fallback == r.Summary.Stopped:
-		return linef("The wanted version %s has been down. To go back, release a version that works.", wanted)
-	default:
-		return r.offer("The wanted version "+wanted+" has been down. To roll back to the version before it"+usualFlags, RollBackAfterStop, fallback)
+	wanted, hasDied := r.wanted(), r.hasWantedDied() && !isUnsettled
+	if wanted == "" {
+		return lines(linef("No version is committed, so release the one that the servers should have."))
 	}
+	if hasDied {
+		return lines(r.wayPastWanted("The wanted version " + wanted + " has been down."))
+	}
+	back := r.offer(r.describeReturn("To return to the wanted version")+usualFlags, ReturnAfterStop, wanted, r.lackingWanted()...)
+	if !r.isWantedInDoubt() || len(r.failedOn(wanted)) > 0 {
+		return lines(back)
+	}
+	return lines(back, r.wayPastWanted(wanted+" may have died before the release."))
+}
+
+// wayPastWanted follows the reason for leaving the wanted version with the way to an earlier one.
+func (r Release) wayPastWanted(reason string) Line {
+	fallback := r.fallback()
+	if fallback == "" || fallback == r.Summary.Stopped {
+		return linef("%s To go back, release a version that works.", reason)
+	}
+	return r.offer(reason+" To roll back to the version before it"+usualFlags, RollBackAfterStop, fallback)
 }
 
 // usualFlags is part of each release that a stop offers, because a stop has no such flags.
@@ -109,10 +121,8 @@ func (r Release) spreads() (all []Line) {
 	if earlier == "" {
 		return all
 	}
-	text := "To return to " + earlier
-	if mark := Mark(r.Overview.History, 1); mark != "" {
-		// The rollback may be days old, and only a new host may lack it.
-		text = earlier + " was " + mark + ". Only if that was a mistake, return to it"
-	}
-	return append(all, r.offer(text+usualFlags, ReplaceWanted, earlier))
+	// The release may be days old, and only a new host may lack it. It may also have replaced a bad
+	// version without being a rollback.
+	change := cmp.Or(Mark(r.Overview.History, 1), "replaced by "+wanted)
+	return append(all, r.offer(earlier+" was "+change+". Only if that was a mistake, return to it"+usualFlags, ReplaceWanted, earlier))
 }

@@ -20,6 +20,10 @@ func TestEndingOfAStopNamesWhatStays(t *testing.T) {
 	type server = run.ReleaseStatus
 	const command = usualFlags + ": serf release -service=http "
 	const back, stays = "To return to the wanted version" + command + "-node=b v2", "v3 is not committed: it stays on b until the next release."
+	inDoubt := []string{
+		stays, "No server is known to serve the wanted version v2. Only if it works, return to it" + command + "-node=b v2",
+		"v2 may have died before the release. To roll back to the version before it" + command + "v1",
+	}
 	keeping, hasV3 := map[string][]string{"v3": {"b"}}, server{Version: "v3", State: "serving"}
 	withOutlook := func(r *Release) { r.Overview.Outlook = map[string]string{"v3": "outlook"} }
 	withNode := func(running run.RunningRelease) func(*Release) {
@@ -50,8 +54,8 @@ func TestEndingOfAStopNamesWhatStays(t *testing.T) {
 		}},
 		"all servers were drained": {summary{Keeping: keeping}, hasV3, func(r *Release) {
 			r.WasUp, r.Overview.Servers = map[string]bool{"b": false}, r.Overview.Servers[1:]
-		}, []string{stays, back}},
-		"one is down, and one reverts": {summary{Keeping: keeping}, server{Version: "unfinished", State: "installing"}, func(r *Release) { r.Overview.Servers[0].State = "down" }, []string{stays, back}},
+		}, inDoubt},
+		"one is down, and one reverts": {summary{Keeping: keeping}, server{Version: "unfinished", State: "installing"}, func(r *Release) { r.Overview.Servers[0].State = "down" }, inDoubt},
 		"catch-up besides a release":   {summary{Stopped: "v3", HasReacted: true, CatchingUp: []string{"b"}}, server{}, nil, nil},
 		"only a rejected version is left": {summary{Keeping: keeping}, hasV3, func(r *Release) {
 			r.Overview.Servers[0].State, r.Overview.History = "down", historyOf("v2", "bad", "v2")
@@ -64,10 +68,10 @@ func TestEndingOfAStopNamesWhatStays(t *testing.T) {
 			stays, "No version is committed, so release the one that the servers should have.",
 		}},
 		"catch-up": {summary{CatchingUp: []string{"b"}}, server{Version: "unfinished", State: "down"}, nil, []string{
-			"v2 is the wanted version, and still spreads to b. Only another release ends that.", "To return to v1" + command + "v1",
+			"v2 is the wanted version, and still spreads to b. Only another release ends that.", "v1 was replaced by v2. Only if that was a mistake, return to it" + command + "v1",
 		}},
 		"too late": {summary{Installed: []string{"a", "b"}}, server{}, nil, []string{
-			"v2 is the wanted version, and stays until the next release.", "To return to v1" + command + "v1",
+			"v2 is the wanted version, and stays until the next release.", "v1 was replaced by v2. Only if that was a mistake, return to it" + command + "v1",
 		}},
 		"one server of a release": {summary{Keeping: keeping}, hasV3, withNode(run.RunningRelease{Version: "v3"}), []string{
 			"With -node, the release of v3 goes on, unless an install fails. To stop it: serf release -stop -service=http",
