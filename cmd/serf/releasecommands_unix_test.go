@@ -146,6 +146,16 @@ var storiesWithoutCommit = []story{
 	}},
 	{advice.RestartWanted, "RestartWanted/rollback", func(s *stage) { s.followTo(s.releaseWithoutDatabase("v1"), "v2") }},
 	{advice.RestartWanted, "RestartWanted/fix", func(s *stage) { s.followTo(s.releaseWithoutDatabase("v3"), "v2") }},
+	{advice.RestartWanted, "RestartWanted/last server", func(s *stage) {
+		s.serve(2, "v1", "v2")
+		s.end(s.paste("web2", "serf tags -set drain_http=repair"), 0)
+		s.set("database.away")
+		s.awaitUp()
+		c := s.end(s.release(shortWait+"-min-up=0 v1"), 2)
+		s.clear("database.away")
+		s.follow(c)
+		s.awaitUp("web1")
+	}},
 	{advice.RepeatRollback, "RepeatRollback", func(s *stage) {
 		s.serve(2, "v1", "v2")
 		s.set("v2.broken")

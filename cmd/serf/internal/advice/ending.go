@@ -178,7 +178,7 @@ func (r Release) wayBack() Line {
 	case isCommitted:
 		return r.wayBackFromCommit()
 	case r.hasWantedDied() && fallback != "" && fallback != r.Version:
-		return r.offer("To roll back to the version before "+wanted, RollBackPastWanted, fallback)
+		return r.afterEmergency().offer("To roll back to the version before "+wanted, RollBackPastWanted, fallback)
 	case len(s.Installed) > 0 && r.Version != wanted && !r.hasWantedDied():
 		return r.offer(r.describeReturn("To roll back now"), ReturnToWanted, wanted, r.Canaries...)
 	}
@@ -187,7 +187,7 @@ func (r Release) wayBack() Line {
 
 func (r Release) wayBackFromCommit() Line {
 	later := r.afterEmergency()
-	if r.Summary.ExitStatus == exitFailed {
+	if r.Summary.ExitStatus == exitFailed && !r.wereAllDown() {
 		later = r // the version of the rollback may be the next emergency
 	}
 	switch earlier, mark := r.earlier(), Mark(r.Overview.History, 1); {
@@ -195,8 +195,13 @@ func (r Release) wayBackFromCommit() Line {
 		return linef("The servers remember no earlier version to roll back to.")
 	case r.wereAllDown():
 		return later.offer("All servers were down before this release. To return to "+earlier+" all the same", ReturnAfterOutage, earlier)
-	case r.Summary.IsRollback:
-		return later.offer("This rollback has replaced "+earlier+". To return to that", UndoRollback, earlier)
+	case r.Summary.IsRollback || (mark == "" && wasReplacedByOlder(r.Overview.History, 1)):
+		// The operator may have fled the newer version, even if this was no rollback by the rules.
+		kind := "release"
+		if r.Summary.IsRollback {
+			kind = "rollback"
+		}
+		return later.offer("This "+kind+" has replaced "+earlier+". To return to that", UndoRollback, earlier)
 	case mark != "":
 		// The command has repeated a rollback that was finished.
 		return later.offer(earlier+" was "+mark+". To return to it all the same", ReturnAfterRepeat, earlier)
@@ -210,10 +215,6 @@ func (r Release) wayBackFromCommit() Line {
 // ran by mistake.
 func (r Release) describeRollBack() string {
 	earlier, beforeFirstTry := r.earlier(), versionAt(r.Overview.History, 3)
-	if firstEntry(r.Overview.History, 0) > firstEntry(r.Overview.History, 1) {
-		// The earlier version is the newer one, so the operator may have fled it.
-		return "This release has replaced " + earlier + ". To return to that"
-	}
 	if versionAt(r.Overview.History, 2) != r.Version || beforeFirstTry == earlier || beforeFirstTry == "" {
 		return "To roll back"
 	}

@@ -179,30 +179,36 @@ func TestRollbackThatStopsServersSaysHowToStartThem(t *testing.T) {
 }
 
 func TestWayForwardKeepsTheLastServerInService(t *testing.T) {
-	for servers, want := range map[int]string{1: "serf release -min-up=0 -service=http v2", 3: "serf release -service=http v2"} {
+	for state, flag := range map[string]string{"serving": "", "down": "", "unreachable": "-min-up=0 ", "maintenance": "-min-up=0 ", "left": "-min-up=0 "} {
 		r := Release{Service: "http", Version: "v1", Flags: []Flag{{"min-up", "0"}}}
-		r.Summary, r.Overview.History = run.ReleaseSummary{Committed: true, IsRollback: true, Servers: servers}, historyOf("v1", "v2", "v1")
-		testutil.Want(t, "the command", r.wayBack().Commands()[0].String(), want)
+		r.Summary, r.Overview.History = run.ReleaseSummary{Committed: true, IsRollback: true, Servers: 2}, historyOf("v1", "v2", "v1")
+		r.Overview.Servers = []run.ReleaseStatus{{State: "serving"}, {State: state}}
+		testutil.Want(t, "the other server is "+state, r.wayBack().Commands()[0].String(), "serf release "+flag+"-service=http v2")
 	}
 }
 
 func TestNoCommandForAfterAnOutageIsHurried(t *testing.T) {
-	for _, isCommitted := range []bool{false, true} {
-		r := Release{Service: "http", Version: "v1", Batch: 3, Flags: []Flag{{"batch", "100%"}, {"min-up", "0"}}}
-		r.Summary = run.ReleaseSummary{ExitStatus: 2, IsRollback: true, Committed: isCommitted, Servers: 3, Installed: []string{"a"}}
-		r.Overview.Servers = []run.ReleaseStatus{{Member: "a", Version: "unfinished", State: "down", FailedVersion: "v1"}}
-		r.Overview.History = historyOf("v2", "v1")
-		want := []string{"serf release -service=http v2", "serf release -service=http v1"}
-		if isCommitted {
-			want = want[1:]
-		}
-		var got []string
-		for _, line := range r.fate() {
-			for _, c := range line.Commands() {
-				got = append(got, c.String())
+	for name, c := range map[string]struct {
+		version string // v2 is wanted, and v1 was before
+		summary run.ReleaseSummary
+		want    []Purpose
+	}{
+		"rollback":           {"v1", run.ReleaseSummary{IsRollback: true}, []Purpose{RestartWanted, RetryRollback}},
+		"committed rollback": {"v2", run.ReleaseSummary{IsRollback: true, Committed: true}, []Purpose{FinishAfterOutage, ReturnAfterOutage}},
+		"fix":                {"v3", run.ReleaseSummary{}, []Purpose{RestartWanted, RollBackPastWanted}},
+	} {
+		r := Release{Service: "http", Version: c.version, Batch: 2, Flags: []Flag{{"batch", "100%"}, {"min-up", "0"}}, Summary: c.summary}
+		r.Summary.ExitStatus, r.Summary.Servers, r.Summary.Installed, r.WasUp = 2, 2, []string{"a", "b"}, map[string]bool{"a": false, "b": false}
+		down := run.ReleaseStatus{Version: "unfinished", State: "down", FailedVersion: c.version}
+		r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{down, down}, History: historyOf("v2", "v1")}
+		var got []Purpose
+		for _, line := range r.Ending() {
+			for _, command := range line.Commands() {
+				got = append(got, command.Purpose)
+				testutil.Want(t, name+": "+command.String()+" has no flag of the call", strings.HasPrefix(command.String(), "serf release -service=http v"), true)
 			}
 		}
-		testutil.WantList(t, "the commands", got, want...)
+		testutil.WantEqual(t, name, got, c.want)
 	}
 }
 
@@ -224,6 +230,15 @@ func TestFailedFixSkipsTheVersionThatWasRolledBack(t *testing.T) {
 	testutil.Want(t, "the way back", r.wayBack().String(), "To roll back to the version before v1: serf release -service=http v0")
 }
 
+func TestFallbackIsNoVersionThatAnOlderOneHasReplaced(t *testing.T) {
+	for versions, want := range map[string]string{
+		"v2 v1": "v1", "v2 v1 v2 v1": "v1", "v1 v2 v1": "", "v4 v5 v3 v4 v2 v3 v2 v1": "v3", "v1 v5 v1 v4 v1 v3 v1 v2 v1 v0": "v0",
+	} {
+		r := Release{Overview: run.ReleaseOverview{History: historyOf(strings.Fields(versions)...)}}
+		testutil.Want(t, versions, r.fallback(), want)
+	}
+}
+
 func TestSecondTryNamesBothVersionsBeforeIt(t *testing.T) {
 	for before, want := range map[string]string{
 		"v1": "To roll back: ", "v2": "v5 has now replaced v1, and the time before it replaced v2. To return to v1: ",
@@ -235,7 +250,7 @@ func TestSecondTryNamesBothVersionsBeforeIt(t *testing.T) {
 }
 
 func TestReturnToANewerVersionIsNotCalledARollback(t *testing.T) {
-	r := Release{Service: "http", Version: "v4", Summary: run.ReleaseSummary{Committed: true}}
+	r := Release{Service: "http", Version: "v4", Batch: 3, Flags: []Flag{{"batch", "100%"}}, Summary: run.ReleaseSummary{Committed: true, Servers: 3}}
 	r.Overview.History = historyOf("v4", "v5", "v3", "v4", "v2", "v3", "v2", "v1")
 	testutil.Want(t, "the way back", r.wayBack().String(), "This release has replaced v5. To return to that: serf release -service=http v5")
 }

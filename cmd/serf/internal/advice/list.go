@@ -60,9 +60,8 @@ func Mark(history []run.WantedVersion, i int) string {
 	if i >= len(history) {
 		return ""
 	}
-	latest := slices.IndexFunc(history, func(w run.WantedVersion) bool { return w.Version == history[i].Version })
 	switch {
-	case !isFollowedByRollback(history, i) && !isFollowedByRollback(history, latest):
+	case !isFollowedByRollback(history, i) && !isFollowedByRollback(history, latestEntry(history, i)):
 		return ""
 	case len(history) >= historyMax && firstEntry(history, i) >= historyMax/2:
 		return ProbablyRolledBack
@@ -73,16 +72,21 @@ func Mark(history []run.WantedVersion, i int) string {
 // isFollowedByRollback follows the rules of releases: a rollback has a version that was first
 // wanted earlier, and is not the second try of a version that was itself rolled back.
 func isFollowedByRollback(history []run.WantedVersion, i int) bool {
-	if i == 0 {
+	if i == 0 || (len(history) >= historyMax && i >= len(history)-edgeEntries) {
 		return false
 	}
-	first := func(n int) int { return firstEntry(history, n) }
-	if len(history) >= historyMax && i >= len(history)-edgeEntries {
-		return false
-	}
-	wasReplacedByOlder := func(n int) bool { return first(n-1) > first(n) }
 	lastTry := i + slices.IndexFunc(history[i:], func(w run.WantedVersion) bool { return w.Version == history[i-1].Version })
-	return wasReplacedByOlder(i) && !wasReplacedByOlder(lastTry)
+	return wasReplacedByOlder(history, i) && !wasReplacedByOlder(history, lastTry)
+}
+
+// wasReplacedByOlder reports whether the version after entry n was first wanted before that of n.
+func wasReplacedByOlder(history []run.WantedVersion, n int) bool {
+	return firstEntry(history, n-1) > firstEntry(history, n)
+}
+
+// latestEntry returns where the version of entry n was last wanted.
+func latestEntry(history []run.WantedVersion, n int) int {
+	return slices.IndexFunc(history, func(w run.WantedVersion) bool { return w.Version == history[n].Version })
 }
 
 // firstEntry returns where the version of entry n was first wanted. A higher index is earlier.

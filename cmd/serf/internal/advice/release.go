@@ -94,7 +94,9 @@ func (r Release) release(purpose Purpose, version string, canaries ...string) Co
 // afterEmergency returns r without the flags that take out half of the servers or more, or the last
 // one. It is for a command that is run later, when the servers may carry requests again.
 func (r Release) afterEmergency() Release {
-	isHurried := map[string]bool{"batch": r.Batch >= r.Summary.Servers/2, "min-up": r.MinUp == 0 && r.Summary.Servers > 1}
+	// With only one server that can install, no release starts without -min-up=0.
+	hasSpare := len(r.servers(canInstall)) > 1
+	isHurried := map[string]bool{"batch": r.Batch >= r.Summary.Servers/2, "min-up": r.MinUp == 0 && hasSpare}
 	r.Flags = slices.DeleteFunc(slices.Clone(r.Flags), func(f Flag) bool { return isHurried[f.Name] })
 	return r
 }

@@ -15,6 +15,10 @@ const unfinished = "unfinished"
 
 func isServing(s run.ReleaseStatus) bool { return s.State == "serving" }
 
+func canInstall(s run.ReleaseStatus) bool {
+	return !slices.Contains([]string{"left", "unreachable", "unsupported", "maintenance"}, s.State)
+}
+
 func isDownAfterInstall(s run.ReleaseStatus) bool {
 	return s.Version == unfinished && (s.State == "down" || s.State == "held")
 }
@@ -33,11 +37,12 @@ func (r Release) servers(is func(run.ReleaseStatus) bool) (names []string) {
 func (r Release) wanted() string  { return versionAt(r.Overview.History, 0) }
 func (r Release) earlier() string { return versionAt(r.Overview.History, 1) }
 
-// fallback returns the latest version to try if the wanted one has died, or "". The operator has
-// rejected those that were rolled back.
+// fallback returns the latest version to try if the wanted one has died, or "". The operator may
+// have fled any version that an older one has replaced, even if that was no rollback by the rules.
 func (r Release) fallback() string {
-	for i, w := range r.Overview.History {
-		if w.Version != r.wanted() && Mark(r.Overview.History, i) == "" {
+	history := r.Overview.History
+	for i, w := range history {
+		if i > 0 && i == latestEntry(history, i) && !wasReplacedByOlder(history, i) {
 			return w.Version
 		}
 	}
