@@ -142,6 +142,19 @@ func TestCommandToRollBackToAGuessedNameWorksIfTyped(t *testing.T) {
 	testutil.Want(t, line+" tries to connect", strings.HasPrefix(out, "Error connecting"), true)
 }
 
+func TestServersThatAreOutOnPurposeAreNoOutage(t *testing.T) {
+	t.Parallel()
+	c, err := parse(t.Context(), new(program).releaseCommand(), nil)
+	testutil.Require(t, err)
+	facts := releaseFacts(c, &releaseCall{request: run.Release{Command: run.Command{Service: "http"}}}, serverList{
+		"up":          {Status: "alive", Tags: map[string]string{"port_http": "80"}},
+		"failed":      {Status: "failed", Tags: map[string]string{"port_http": "80"}},
+		"left":        {Status: "left", Tags: map[string]string{"port_http": "80"}},
+		"maintenance": {Status: "alive", Tags: map[string]string{"down_http": "80", "drain_http": "repair"}},
+	}, nil)
+	testutil.WantEqual(t, "WasUp", facts.WasUp, map[string]bool{"up": true, "failed": false})
+}
+
 func TestWarningOfAStopIsInTheJSON(t *testing.T) {
 	t.Parallel()
 	s := startReleaseServer(t)

@@ -28,7 +28,11 @@ func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results 
 		WasUp: make(map[string]bool), Summary: call.summary, Results: results,
 	}
 	for name, m := range before {
-		facts.WasUp[name] = m.Status == "alive" && config.ServiceTags(m.Tags).Service(r.Service).IsUp()
+		service := config.ServiceTags(m.Tags).Service(r.Service)
+		isInMaintenance := service.HasDrain && !service.HasIdleDrain()
+		if m.Status != "left" && !isInMaintenance {
+			facts.WasUp[name] = m.Status == "alive" && service.IsUp()
+		}
 	}
 	// A value that is not a file may be the key itself.
 	if _, err := os.Stat(facts.Identity); err == nil || strings.HasPrefix(facts.Identity, "~/") {

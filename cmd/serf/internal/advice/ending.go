@@ -187,14 +187,18 @@ func (r Release) wayBack() Line {
 
 func (r Release) wayBackFromCommit() Line {
 	later := r.afterEmergency()
-	if r.Summary.ExitStatus == exitFailed && !r.wereAllDown() {
+	if r.Summary.ExitStatus == exitFailed && !r.Summary.Cause.Interrupted {
 		later = r // the version of the rollback may be the next emergency
 	}
 	switch earlier, mark := r.earlier(), Mark(r.Overview.History, 1); {
 	case earlier == "":
 		return linef("The servers remember no earlier version to roll back to.")
-	case r.wereAllDown():
-		return later.offer("All servers were down before this release. To return to "+earlier+" all the same", ReturnAfterOutage, earlier)
+	case r.wereAllDown() || (r.wereMostDown() && !r.Summary.IsRollback && mark == ""):
+		down := "All servers were"
+		if r.wasAnyUp() {
+			down = "Most servers were"
+		}
+		return later.offer(down+" down before this release. To return to "+earlier+" all the same", ReturnAfterOutage, earlier)
 	case r.Summary.IsRollback || (mark == "" && wasReplacedByOlder(r.Overview.History, 1)):
 		// The operator may have fled the newer version, even if this was no rollback by the rules.
 		kind := "release"

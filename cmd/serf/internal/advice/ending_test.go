@@ -78,6 +78,18 @@ func TestEndingOfAFixWarnsOfTheVersionBefore(t *testing.T) {
 	}
 }
 
+func TestEndingOfAFixAfterItsCanaryWarnsToo(t *testing.T) {
+	for isUp, want := range map[bool]string{
+		true:  "To roll back: serf release -batch=100% -min-up=0 -service=http v2",
+		false: "Most servers were down before this release. To return to v2 all the same: serf release -service=http v2",
+	} {
+		r := Release{Service: "http", Version: "v3", Batch: 3, Flags: []Flag{{"batch", "100%"}, {"min-up", "0"}}}
+		r.Summary, r.WasUp = run.ReleaseSummary{Committed: true, Servers: 3}, map[string]bool{"a": true, "b": isUp, "c": false}
+		r.Overview.History = historyOf("v3", "v2")
+		testutil.Want(t, "the way back", r.wayBack().String(), want)
+	}
+}
+
 func TestEndingNamesTheWayOut(t *testing.T) {
 	type server = run.ReleaseStatus
 	committed := run.ReleaseSummary{ExitStatus: 2, Committed: true, IsRollback: true}
@@ -139,12 +151,13 @@ func TestHurryOfARollbackDoesNotOutlastIt(t *testing.T) {
 		batch   int // of 10 servers
 		keeps   bool
 	}{
-		"all servers":          {summary{IsRollback: true}, 10, false},
-		"half of them":         {summary{IsRollback: true}, 5, false},
-		"a server lacks it":    {summary{IsRollback: true, ExitStatus: 3}, 10, false},
-		"repeat of a rollback": {summary{}, 10, false},
-		"usual batch":          {summary{IsRollback: true}, 2, true},
-		"rollback has failed":  {summary{IsRollback: true, ExitStatus: 2}, 10, true},
+		"all servers":           {summary{IsRollback: true}, 10, false},
+		"half of them":          {summary{IsRollback: true}, 5, false},
+		"a server lacks it":     {summary{IsRollback: true, ExitStatus: 3}, 10, false},
+		"repeat of a rollback":  {summary{}, 10, false},
+		"usual batch":           {summary{IsRollback: true}, 2, true},
+		"rollback is cancelled": {summary{IsRollback: true, ExitStatus: 2, Cause: run.Cause{Interrupted: true}}, 10, false},
+		"rollback has failed":   {summary{IsRollback: true, ExitStatus: 2}, 10, true},
 	} {
 		r := Release{Service: "http", Version: "v1", Batch: c.batch, Flags: []Flag{{"batch", "N"}, {"drain", "30s"}}, Summary: c.summary}
 		r.Summary.Committed, r.Summary.Servers, r.Overview.History = true, 10, historyOf("v1", "v2", "v1")
@@ -193,13 +206,17 @@ func TestNoCommandForAfterAnOutageIsHurried(t *testing.T) {
 		summary run.ReleaseSummary
 		want    []Purpose
 	}{
-		"rollback":           {"v1", run.ReleaseSummary{IsRollback: true}, []Purpose{RestartWanted, RetryRollback}},
-		"committed rollback": {"v2", run.ReleaseSummary{IsRollback: true, Committed: true}, []Purpose{FinishAfterOutage, ReturnAfterOutage}},
-		"fix":                {"v3", run.ReleaseSummary{}, []Purpose{RestartWanted, RollBackPastWanted}},
+		"rollback":             {"v1", run.ReleaseSummary{IsRollback: true}, []Purpose{RestartWanted, RetryRollback}},
+		"committed rollback":   {"v2", run.ReleaseSummary{IsRollback: true, Committed: true}, []Purpose{FinishAfterOutage, ReturnAfterOutage}},
+		"script of a rollback": {"v1", run.ReleaseSummary{IsRollback: true}, []Purpose{RepeatRollback, RestartWanted}},
+		"fix":                  {"v3", run.ReleaseSummary{}, []Purpose{RestartWanted, RollBackPastWanted}},
 	} {
 		r := Release{Service: "http", Version: c.version, Batch: 2, Flags: []Flag{{"batch", "100%"}, {"min-up", "0"}}, Summary: c.summary}
 		r.Summary.ExitStatus, r.Summary.Servers, r.Summary.Installed, r.WasUp = 2, 2, []string{"a", "b"}, map[string]bool{"a": false, "b": false}
-		down := run.ReleaseStatus{Version: "unfinished", State: "down", FailedVersion: c.version}
+		down := run.ReleaseStatus{Version: "unfinished", State: "down"}
+		if !strings.HasPrefix(name, "script") {
+			down.FailedVersion = c.version
+		}
 		r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{down, down}, History: historyOf("v2", "v1")}
 		var got []Purpose
 		for _, line := range r.Ending() {

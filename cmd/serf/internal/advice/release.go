@@ -44,7 +44,8 @@ type Release struct {
 	// Flags are the flags of the call that another release of the service needs too.
 	Flags []Flag
 
-	// WasUp has each server at the start of the command, and whether its service was up.
+	// WasUp has each server at the start of the command, and whether its service was up. It omits
+	// those that had left or were in maintenance.
 	WasUp map[string]bool
 	// AbsentBalancers are the members with the tag lists_NAME that had failed or left by then.
 	AbsentBalancers []string
@@ -84,6 +85,10 @@ func (r Release) Result() []Line {
 
 // release returns the command that releases a version in the same way.
 func (r Release) release(purpose Purpose, version string, canaries ...string) Command {
+	if r.wereMostDown() {
+		// Nobody knows whether the command will be pasted during the outage, or after it.
+		r = r.afterEmergency()
+	}
 	c := r.command(purpose, "release").flags(r.Flags...).flags(r.serviceFlag()).flags(nodeFlags(canaries)...)
 	if slices.Contains(Guesses, version) {
 		c = c.option("--")
@@ -96,6 +101,9 @@ func (r Release) release(purpose Purpose, version string, canaries ...string) Co
 func (r Release) afterEmergency() Release {
 	// With only one server that can install, no release starts without -min-up=0.
 	hasSpare := len(r.servers(canInstall)) > 1
+	if len(r.Overview.Servers) == 0 { // the agent does not reply
+		hasSpare = r.Summary.Servers > 1
+	}
 	isHurried := map[string]bool{"batch": r.Batch >= r.Summary.Servers/2, "min-up": r.MinUp == 0 && hasSpare}
 	r.Flags = slices.DeleteFunc(slices.Clone(r.Flags), func(f Flag) bool { return isHurried[f.Name] })
 	return r

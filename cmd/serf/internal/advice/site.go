@@ -2,7 +2,6 @@ package advice
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"serf/agent/run"
@@ -80,7 +79,7 @@ func (r Release) hasWantedDied() bool {
 // isWantedInDoubt reports whether nothing shows that the wanted version works. If it has died and a
 // fix is cut off, no server has it any more, and a return would replace the fix where that works.
 func (r Release) isWantedInDoubt() bool {
-	wereAllUp := len(r.WasUp) > 0 && !slices.Contains(slices.Collect(maps.Values(r.WasUp)), false)
+	wereAllUp := len(r.WasUp) > 0 && r.downBefore() == 0
 	return !r.hasWanted("serving") && !wereAllUp
 }
 
@@ -98,9 +97,18 @@ func (r Release) describeReturn(usual string) string {
 	return usual
 }
 
-// wereAllDown reports whether no server had the service up when the command started.
-func (r Release) wereAllDown() bool { return len(r.WasUp) > 0 && !r.wasAnyUp() }
-
-func (r Release) wasAnyUp() bool {
-	return slices.ContainsFunc(slices.Sorted(maps.Keys(r.WasUp)), func(name string) bool { return r.WasUp[name] })
+// downBefore returns the number of servers whose service was not up when the command started.
+func (r Release) downBefore() (n int) {
+	for _, wasUp := range r.WasUp {
+		if !wasUp {
+			n++
+		}
+	}
+	return n
 }
+
+func (r Release) wereAllDown() bool { return len(r.WasUp) > 0 && !r.wasAnyUp() }
+func (r Release) wasAnyUp() bool    { return r.downBefore() < len(r.WasUp) }
+
+// wereMostDown also covers an outage in which a canary has had the fix already.
+func (r Release) wereMostDown() bool { return 2*r.downBefore() > len(r.WasUp) }
