@@ -19,18 +19,21 @@ const (
 	warmUpMax = 5 * time.Minute
 	// samplesMin is the number of samples after the warm-up that a line needs.
 	samplesMin = 10
+	// rememberedMax is the number of events that a snapshot remembers, so that none runs twice.
+	rememberedMax = 28 << 10
 )
 
-// metrics are the sampled values. tolerance is the largest accepted rise of the fitted line.
+// metrics are the sampled values. tolerance is the largest accepted rise of the fitted line, and
+// each remembered event adds perEvent to it.
 var metrics = []struct {
-	name      string
-	unit      string
-	tolerance float64
+	name                string
+	unit                string
+	tolerance, perEvent float64
 }{
-	{"resident memory", "KiB", 4096},
-	{"goroutines", "", 8},
-	{"open files", "", 8},
-	{"disk", "KiB", 256},
+	{"resident memory", "KiB", 4096, 0},
+	{"goroutines", "", 8, 0},
+	{"open files", "", 8, 0},
+	{"disk", "KiB", 256, 80.0 / 1024},
 }
 
 type sample struct {

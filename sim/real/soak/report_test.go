@@ -45,6 +45,7 @@ func (c *cluster) reportSteps(w io.Writer) error {
 
 // reportMetrics prints the fitted lines. It returns an error for each that rises too much.
 func (c *cluster) reportMetrics(w io.Writer) (err error) {
+	events, _, _ := c.ledger.check(time.Now())
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(tw, "agent\tmetric\tfirst\tmin\tmax\tlast\trise\tper hour\t")
 	for i, samples := range c.samples {
@@ -56,9 +57,9 @@ func (c *cluster) reportMetrics(w io.Writer) (err error) {
 			}
 			fmt.Fprintf(tw, "%s\t%s %s\t%.0f\t%.0f\t%.0f\t%.0f\t%+.1f\t%+.1f\t\n", c.agents[i].Node, metric.name, metric.unit,
 				l.first, l.min, l.max, l.last, l.rise, l.perHour)
-			if l.rise > metric.tolerance {
+			if most := metric.tolerance + metric.perEvent*float64(min(events, rememberedMax)); l.rise > most {
 				err = errors.Join(err, fmt.Errorf("%s of %s rose by %.0f %s, want at most %.0f",
-					metric.name, c.agents[i].Node, l.rise, metric.unit, metric.tolerance))
+					metric.name, c.agents[i].Node, l.rise, metric.unit, most))
 			}
 		}
 	}
