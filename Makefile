@@ -231,7 +231,7 @@ power-cuts: ## test snapshots with killed writers and CUTS power cuts
 # Number of scenarios that run at the same time. Those with thirty members need all processors.
 AT_ONCE ?= 1
 run_lab = $(REAL) -v -timeout 0 -parallel $(1) -run 'Scenarios/($(LAB))' $(2) ./sim/real/lab $(OURS) -out=$(CURDIR)/bin/lab.html
-lab: program ## inject faults into real agents and write bin/lab.html (root, about 45 min; LAB=expression selects)
+lab: program ## inject faults into real agents and write bin/lab.html (root, about 50 min; LAB=expression selects)
 	$(call run_lab,$(AT_ONCE),$(LAB_FLAGS))
 
 # The variables reach the command through the environment, so that paths can have any characters.
@@ -256,15 +256,15 @@ suite_http = $(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
 suite_doctor = $(REAL) -timeout 30m ./sim/real/doctor -runs 200
 # check our and Debian's serf against the specification
 suite_conform = (cd sim/real/conform && $(REAL) -timeout 10m) && $(CONFORM_DEBIAN)
-# check that the conformance tests find 34 wrong agents and pass a minimal one, about 30 min
+# check that the conformance tests find 34 wrong agents and pass a minimal one, about 20 min
 suite_conform-wrong = $(REAL) -v -timeout 0 -run WrongAgents ./sim/real/conform -wrong
 # check that what worked with the last release still works; needs the git history
 suite_compat = $(REAL) -timeout 15m ./sim/real/compat
 # run the shortest scenarios of make lab (root)
 suite_lab-quick = $(call run_lab,4,-short)
-# compare times and traffic of real agents and simulated members, about 7 min (root)
+# compare times and traffic of real agents and simulated members, about 5 min (root)
 suite_calibrate = $(REAL) -v -timeout 0 ./sim/real/calibrate $(OURS)
-# compare 60 agents with 60 of Debian's serf, and measure 1,000 of ours alone (13 GB of memory), about 20 min
+# compare 60 agents with 60 of Debian's serf, and measure 1,000 of ours alone (13 GB of memory), about 30 min
 suite_bench-side = $(REAL) -v -timeout 0 ./sim/real/sidebyside $(OURS)
 # run five agents under load for 30 min (FOR=2h), and check for leaks and lost events
 suite_soak = $(REAL) -v -timeout 0 ./sim/real/soak $(OURS) -for $(FOR)
