@@ -99,7 +99,7 @@ func (r Release) describeReturn(usual string) string {
 
 // downBefore returns the number of servers whose service was not up when the command started.
 func (r Release) downBefore() (n int) {
-	for _, wasUp := range r.WasUp {
+	for _, wasUp := range r.WasUp { //order-free: only counts
 		if !wasUp {
 			n++
 		}
