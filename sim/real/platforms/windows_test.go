@@ -45,7 +45,9 @@ func newWindows(t *testing.T) windows {
 	t.Setenv("WINEDLLOVERRIDES", "mscoree,mshtml,winemenubuilder.exe=")
 	stop := func() { run(t, exec.Command("sh", "-c", "wineserver -k; wineserver -w")) }
 	t.Cleanup(stop)
-	run(t, exec.Command("sh", "-c", "wine wineboot -i >/dev/null 2>&1"))
+	// Wine's own set-up can fail on a busy host. Its server would keep a pipe open, so use a file.
+	const boot = `for attempt in 1 2 3; do wine wineboot -i >"$0" 2>&1 && exit; wineserver -k; wineserver -w; done; cat "$0"; exit 1`
+	run(t, exec.Command("sh", "-c", boot, filepath.Join(t.TempDir(), "boot.log")))
 	stop()
 
 	const gcc = "x86_64-w64-mingw32-gcc"
