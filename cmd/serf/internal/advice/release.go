@@ -86,7 +86,7 @@ func (r Release) Result() []Line {
 // release returns the command that releases a version in the same way.
 func (r Release) release(purpose Purpose, version string, canaries ...string) Command {
 	if r.wereMostDown() {
-		// Nobody knows whether the command will be pasted during the outage, or after it.
+		// The command may be pasted after the outage, when the servers carry requests again.
 		r = r.afterEmergency()
 	}
 	c := r.command(purpose, "release").flags(r.Flags...).flags(r.serviceFlag()).flags(nodeFlags(canaries)...)
