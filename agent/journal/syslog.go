@@ -79,10 +79,12 @@ func DialSyslog(facility int, tag string, paths []string) (*Syslog, error) {
 	return s, nil
 }
 
+// dial has no timeout: connecting to a Unix socket does not block, and on a busy host a deadline
+// can pass before the attempt begins.
 func (s *Syslog) dial() bool {
 	for _, path := range s.paths {
 		for _, network := range []string{"unixgram", "unix"} {
-			if conn, err := net.DialTimeout(network, path, syslogWriteTimeout); err == nil {
+			if conn, err := net.Dial(network, path); err == nil {
 				s.conn, s.stream = conn, network == "unix"
 				return true
 			}

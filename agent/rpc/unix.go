@@ -9,13 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"serf/transport/sockerr"
 )
-
-// staleDialTimeout limits the check whether another process listens on an existing socket.
-const staleDialTimeout = time.Second
 
 // listenUnix creates a socket at path. It locks the directory, so that agents that start at the
 // same time do not remove the new socket of another one.
@@ -53,7 +49,8 @@ func removeStale(path string) error {
 	case info.Mode().Type() != fs.ModeSocket:
 		return notSocket(path)
 	}
-	nc, err := net.DialTimeout("unix", path, staleDialTimeout)
+	// This does not block. With a timeout, a pause of a busy host would hide the refusal.
+	nc, err := net.Dial("unix", path)
 	switch {
 	case err == nil:
 		_ = nc.Close()
