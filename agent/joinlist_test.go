@@ -313,11 +313,11 @@ func (s *dnsServer) answer(query []byte, sizeMax int) []byte {
 	return b
 }
 
-// No agent runs at these addresses.
+// No agent runs at these addresses. Those of "make demo" begin with 127.77.
 func TestJoinExplainsProblemsWithNames(t *testing.T) {
 	var many []netip.Addr
 	for i := range 3000 {
-		many = append(many, netip.AddrFrom4([4]byte{127, 77, byte(i >> 8), byte(i)}))
+		many = append(many, netip.AddrFrom4([4]byte{127, 78, byte(i >> 8), byte(i)}))
 	}
 	names := map[string][]netip.Addr{"many.test.": many, "empty.test.": nil, "self.test.": {netip.MustParseAddr("127.0.0.1")}}
 	with, without := startDNS(t, names, true), startDNS(t, names, false)
@@ -327,7 +327,7 @@ func TestJoinExplainsProblemsWithNames(t *testing.T) {
 		want     string
 	}{
 		{with, "dns+many.test", `^dns\+many.test: none of 32 addresses responded; ` +
-			`the last error was: failed to join 127.77.\S+:7946: .*refused ` +
+			`the last error was: failed to join 127.78.\S+:7946: .*refused ` +
 			`\(this agent uses port \d+; to join the same port, use dns\+many.test:\d+\)$`},
 		{without, "dns+many.test", `^failed to resolve dns\+many.test: lookup many.test on \S+: dial tcp .* refused ` +
 			`\(the response is too large for UDP, so the name server must also accept TCP\)$`},
