@@ -155,6 +155,20 @@ func TestServersThatAreOutOnPurposeAreNoOutage(t *testing.T) {
 	testutil.WantEqual(t, "WasUp", facts.WasUp, map[string]bool{"up": true, "failed": false})
 }
 
+func TestOnlyACheckTellsWhetherAVersionWasDown(t *testing.T) {
+	t.Parallel()
+	c, err := parse(t.Context(), new(program).releaseCommand(), nil)
+	testutil.Require(t, err)
+	facts := releaseFacts(c, &releaseCall{request: run.Release{Command: run.Command{Service: "http"}}}, serverList{
+		"up":          {Status: "alive", Tags: map[string]string{"release_http": "v1", "port_http": "80"}},
+		"down":        {Status: "alive", Tags: map[string]string{"release_http": "v2", "down_http": "80"}},
+		"failed":      {Status: "failed", Tags: map[string]string{"release_http": "v1", "port_http": "80"}},
+		"deploying":   {Status: "alive", Tags: map[string]string{"release_http": "v1", "down_http": "80", "deploying_http": "deploy"}},
+		"maintenance": {Status: "alive", Tags: map[string]string{"release_http": "v1", "down_http": "80", "drain_http": "repair"}},
+	}, nil)
+	testutil.WantEqual(t, "Had", facts.Had, map[string]string{"up": "v1", "down": "v2"})
+}
+
 func TestWarningOfAStopIsInTheJSON(t *testing.T) {
 	t.Parallel()
 	s := startReleaseServer(t)

@@ -25,13 +25,17 @@ func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results 
 	r := call.request
 	facts := advice.Release{
 		Call: callOf(c), Service: r.Service, Version: string(r.Payload), Canaries: r.Canaries, Batch: r.Batch, MinUp: r.MinUp, DryRun: r.DryRun,
-		WasUp: make(map[string]bool), Summary: call.summary, Results: results,
+		WasUp: make(map[string]bool), Had: make(map[string]string), Summary: call.summary, Results: results,
 	}
 	for name, m := range before {
 		service := config.ServiceTags(m.Tags).Service(r.Service)
 		isInMaintenance := service.HasDrain && !service.HasIdleDrain()
-		if m.Status != "left" && !isInMaintenance {
-			facts.WasUp[name] = m.Status == "alive" && service.IsUp()
+		if m.Status == "left" || isInMaintenance {
+			continue
+		}
+		facts.WasUp[name] = m.Status == "alive" && service.IsUp()
+		if m.Status == "alive" && (service.IsUp() || service.IsOutage()) {
+			facts.Had[name] = service.Version
 		}
 	}
 	// A value that is not a file may be the key itself.

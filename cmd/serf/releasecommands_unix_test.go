@@ -68,6 +68,17 @@ var storiesOfCommits = []story{
 		s.followTo(c, "v2")
 		s.wantOneAtATime()
 	}},
+	{advice.ReturnAfterOutage, "ReturnAfterOutage/canary", func(s *stage) {
+		s.serve(2, "v1", "v2")
+		s.set("v2.broken")
+		s.awaitUp()
+		s.end(s.release("-node=web1 v3"), 0)
+		s.awaitUp("web1")
+		c := s.end(s.release("-batch=100% -min-up=0 v3"), 0, "^v2 was down on web2 before this release")
+		s.clear("v2.broken")
+		s.followTo(c, "v2")
+		s.wantOneAtATime()
+	}},
 	{advice.FinishCatchUps, "FinishCatchUps", func(s *stage) {
 		c, resume := s.commitRollback("")
 		s.cancel(c, 2)

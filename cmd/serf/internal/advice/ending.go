@@ -190,15 +190,16 @@ func (r Release) wayBackFromCommit() Line {
 	if r.Summary.ExitStatus == exitFailed && !r.Summary.Cause.Interrupted {
 		later = r // the version of the rollback may be the next emergency
 	}
-	switch earlier, mark := r.earlier(), Mark(r.Overview.History, 1); {
+	earlier, mark := r.earlier(), Mark(r.Overview.History, 1)
+	switch outage := r.describeOutage(earlier); {
 	case earlier == "":
 		return linef("The servers remember no earlier version to roll back to.")
-	case r.wereAllDown() || (r.wereMostDown() && !r.Summary.IsRollback && mark == ""):
-		down := "All servers were"
-		if r.wasAnyUp() {
-			down = "Most servers were"
+	case r.wereAllDown() || (outage != "" && !r.Summary.IsRollback && mark == ""):
+		text := outage + ". To return to it all the same"
+		if r.wereAllDown() {
+			text = "All servers were down before this release. To return to " + earlier + " all the same"
 		}
-		return later.offer(down+" down before this release. To return to "+earlier+" all the same", ReturnAfterOutage, earlier)
+		return later.offer(text, ReturnAfterOutage, earlier)
 	case r.Summary.IsRollback || (mark == "" && wasReplacedByOlder(r.Overview.History, 1)):
 		// The operator may have fled the newer version, even if this was no rollback by the rules.
 		kind := "release"

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -79,15 +80,62 @@ func TestEndingOfAFixWarnsOfTheVersionBefore(t *testing.T) {
 }
 
 func TestEndingOfAFixAfterItsCanaryWarnsToo(t *testing.T) {
-	for isUp, want := range map[bool]string{
-		true:  "To roll back: serf release -batch=100% -min-up=0 -service=http v2",
-		false: "Most servers were down before this release. To return to v2 all the same: serf release -service=http v2",
-	} {
-		r := Release{Service: "http", Version: "v3", Batch: 3, Flags: []Flag{{"batch", "100%"}, {"min-up", "0"}}}
-		r.Summary, r.WasUp = run.ReleaseSummary{Committed: true, Servers: 3}, map[string]bool{"a": true, "b": isUp, "c": false}
-		r.Overview.History = historyOf("v3", "v2")
-		testutil.Want(t, "the way back", r.wayBack().String(), want)
+	const hurried = "To roll back: serf release -batch=100% -min-up=0 -service=http v2"
+	caution := func(servers string) string {
+		return "v2 was down on " + servers + " before this release. To return to it all the same: serf release -service=http v2"
 	}
+	for before, want := range map[string]string{
+		"v3 v2-down":            caution("web2"),
+		"v3 v3 v2-down":         caution("web3"),
+		"v3 v2-down v2-down v2": caution("web2, web3"),
+		"v2 v2-down v2-down":    caution("web2, web3"),
+		"v3 v2 v2-down":         hurried,
+		"v2 -down -down":        hurried, // new servers, or hosts that are off
+		"v2 v1-down v1-down":    hurried,
+	} {
+		r := hurriedRelease("v3", before)
+		r.Summary.Committed, r.Overview.History = true, historyOf("v3", "v2")
+		testutil.Want(t, before, r.wayBack().String(), want)
+	}
+}
+
+// hurriedRelease returns the facts of a release to all servers at once. before has a word for each
+// server: its version, and "-down" if it was down.
+func hurriedRelease(version, before string) Release {
+	r := Release{Service: "http", Version: version, Flags: []Flag{{"batch", "100%"}, {"min-up", "0"}}}
+	r.WasUp, r.Had = make(map[string]bool), make(map[string]string)
+	for i, word := range strings.Fields(before) {
+		name := fmt.Sprint("web", i+1)
+		had, wasDown := strings.CutSuffix(word, "-down")
+		r.WasUp[name], r.Had[name] = !wasDown, had
+	}
+	r.Batch, r.Summary.Servers = len(r.WasUp), len(r.WasUp)
+	return r
+}
+
+func TestEndingOfACanaryWarnsOfAWantedVersionThatWasDown(t *testing.T) {
+	for before, want := range map[string]string{
+		"v2-down v2-down v2-down v2": "v2 was down on web1 before this release. Only if it works, return to it",
+		"v2-down v2 v2 v2":           "v2 was down on web1 before this release. Only if it works, return to it",
+		"v2 v2-down v2-down v2":      "To roll back now",
+		"v2 v2-down v2-down":         "v2 was down on web2, web3 before this release. Only if it works, return to it",
+	} {
+		r := hurriedRelease("v3", before)
+		r.Flags, r.Canaries, r.Summary.Installed = nil, []string{"web1"}, []string{"web1"}
+		r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{{Version: "v2", State: "serving"}}, History: historyOf("v2")}
+		testutil.Want(t, before, r.wayBack().String(), want+": serf release -service=http -node=web1 v2")
+	}
+}
+
+// Without -min-up=0, the only server that serves would get no turn.
+func TestRepeatKeepsItsFlagsWhileAServerServes(t *testing.T) {
+	r := hurriedRelease("v1", "v2 v2-down v2-down")
+	r.Summary.ExitStatus, r.Summary.IsRollback, r.Summary.Cause.Interrupted = 2, true, true
+	r.Overview.Servers = []run.ReleaseStatus{{Version: "v2", State: "serving"}, {State: "down"}, {State: "down"}}
+	r.Overview.History = historyOf("v2", "v1")
+	testutil.WantList(t, "the ending", adviceOf(r),
+		"The rollback is not committed, and nothing continues it. To finish it, repeat: serf release -batch=100% -min-up=0 -service=http v1",
+		"v2 was down on web2, web3 before this release. Only if it works, return to it: serf release -service=http v2")
 }
 
 func TestEndingNamesTheWayOut(t *testing.T) {

@@ -10,7 +10,7 @@ const (
 	RollBack          Purpose = iota // to the version before a release
 	UndoRollback                     // return to the version that a rollback has replaced
 	ReturnAfterRepeat                // the same, after the repeat of a finished rollback
-	ReturnAfterOutage                // return to the version with which all servers were down
+	ReturnAfterOutage                // return to the version with which servers were down
 	FinishCatchUps                   // of a committed rollback, without their pauses
 	FinishAfterOutage                // a committed rollback after which no server serves
 	FinishAfterRepair                // a committed rollback that has left a server down

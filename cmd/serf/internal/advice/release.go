@@ -47,6 +47,8 @@ type Release struct {
 	// WasUp has each server at the start of the command, and whether its service was up. It omits
 	// those that had left or were in maintenance.
 	WasUp map[string]bool
+	// Had has the versions of those servers whose own check had found the service up or down.
+	Had map[string]string
 	// AbsentBalancers are the members with the tag lists_NAME that had failed or left by then.
 	AbsentBalancers []string
 
@@ -85,7 +87,7 @@ func (r Release) Result() []Line {
 
 // release returns the command that releases a version in the same way.
 func (r Release) release(purpose Purpose, version string, canaries ...string) Command {
-	if r.wereMostDown() {
+	if r.wereAllDown() || len(r.downWith(version)) > 0 {
 		// The command may be pasted after the outage, when the servers carry requests again.
 		r = r.afterEmergency()
 	}

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"serf/agent/run"
@@ -91,8 +92,15 @@ func (r Release) hasWanted(state string) bool {
 // describeReturn returns the text before a command that releases the wanted version. That is usual,
 // unless the version is in doubt.
 func (r Release) describeReturn(usual string) string {
+	const onlyIf = ". Only if it works, return to it"
 	if r.isWantedInDoubt() {
-		return "No server is known to serve the wanted version " + r.wanted() + ". Only if it works, return to it"
+		return "No server is known to serve the wanted version " + r.wanted() + onlyIf
+	}
+	// A canary of a fix may be on the only server where the wanted version fails.
+	for _, among := range [][]string{r.Canaries, nil} {
+		if outage := r.describeOutage(r.wanted(), among...); outage != "" {
+			return outage + onlyIf
+		}
 	}
 	return usual
 }
@@ -110,5 +118,33 @@ func (r Release) downBefore() (n int) {
 func (r Release) wereAllDown() bool { return len(r.WasUp) > 0 && !r.wasAnyUp() }
 func (r Release) wasAnyUp() bool    { return r.downBefore() < len(r.WasUp) }
 
-// wereMostDown also covers an outage in which a canary has had the fix already.
-func (r Release) wereMostDown() bool { return 2*r.downBefore() > len(r.WasUp) }
+// downWith returns the servers that were down with version when the command started, if they are
+// most of those that had it. A canary that had the fix already does not count, nor does a new
+// server. among limits the servers, unless it is empty.
+func (r Release) downWith(version string, among ...string) (down []string) {
+	up := 0
+	for _, name := range slices.Sorted(maps.Keys(r.Had)) {
+		isAmong := len(among) == 0 || slices.Contains(among, name)
+		if r.Had[name] != version || !isAmong {
+			continue
+		}
+		if r.WasUp[name] {
+			up++
+		} else {
+			down = append(down, name)
+		}
+	}
+	if len(down) <= up {
+		return nil
+	}
+	return down
+}
+
+// describeOutage returns the result of downWith as a sentence without its period, or "".
+func (r Release) describeOutage(version string, among ...string) string {
+	down := r.downWith(version, among...)
+	if len(down) == 0 {
+		return ""
+	}
+	return version + " was down on " + listNames(down) + " before this release"
+}

@@ -63,7 +63,7 @@ func (r Release) stays() (all []Line) {
 
 func (r Release) waysBackFromStop() []Line {
 	// A stop comes while servers are drained or revert, which says nothing about a version.
-	r.WasUp = nil
+	r.WasUp, r.Had = nil, nil
 	isUnsettled := len(r.servers(func(s run.ReleaseStatus) bool { return s.State == "installing" })) > 0
 	wanted, hasDied := r.wanted(), r.hasWantedDied() && !isUnsettled
 	if wanted == "" {
