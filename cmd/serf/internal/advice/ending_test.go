@@ -114,16 +114,18 @@ func hurriedRelease(version, before string) Release {
 }
 
 func TestEndingOfACanaryWarnsOfAWantedVersionThatWasDown(t *testing.T) {
+	const caution = " before this release. Only if it works, return to it: serf release"
 	for before, want := range map[string]string{
-		"v2-down v2-down v2-down v2": "v2 was down on web1 before this release. Only if it works, return to it",
-		"v2-down v2 v2 v2":           "v2 was down on web1 before this release. Only if it works, return to it",
-		"v2 v2-down v2-down v2":      "To roll back now",
-		"v2 v2-down v2-down":         "v2 was down on web2, web3 before this release. Only if it works, return to it",
+		"v2-down v2-down v2-down v2": "v2 was down on web1" + caution,
+		"v2-down v2 v2 v2":           "v2 was down on web1" + caution,
+		"v2 v2-down v2-down":         "v2 was down on web2, web3" + caution,
+		"v2 v2-down v2-down v2":      "To roll back now: serf release -batch=100% -min-up=0",
 	} {
 		r := hurriedRelease("v3", before)
-		r.Flags, r.Canaries, r.Summary.Installed = nil, []string{"web1"}, []string{"web1"}
-		r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{{Version: "v2", State: "serving"}}, History: historyOf("v2")}
-		testutil.Want(t, before, r.wayBack().String(), want+": serf release -service=http -node=web1 v2")
+		r.Canaries, r.Summary.Installed = []string{"web1"}, []string{"web1"}
+		r.Overview.Servers = []run.ReleaseStatus{{Version: "v3", State: "serving"}, {Version: "v2", State: "serving"}}
+		r.Overview.History = historyOf("v2")
+		testutil.Want(t, before, r.wayBack().String(), want+" -service=http -node=web1 v2")
 	}
 }
 
@@ -136,6 +138,9 @@ func TestRepeatKeepsItsFlagsWhileAServerServes(t *testing.T) {
 	testutil.WantList(t, "the ending", adviceOf(r),
 		"The rollback is not committed, and nothing continues it. To finish it, repeat: serf release -batch=100% -min-up=0 -service=http v1",
 		"v2 was down on web2, web3 before this release. Only if it works, return to it: serf release -service=http v2")
+
+	r = hurriedRelease("v1", "v1-down v2")
+	testutil.Want(t, "after a canary on a broken host", r.repeat(ResumeRollback).String(), "serf release -batch=100% -min-up=0 -service=http v1")
 }
 
 func TestEndingNamesTheWayOut(t *testing.T) {

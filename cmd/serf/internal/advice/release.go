@@ -87,7 +87,9 @@ func (r Release) Result() []Line {
 
 // release returns the command that releases a version in the same way.
 func (r Release) release(purpose Purpose, version string, canaries ...string) Command {
-	if r.wereAllDown() || len(r.downWith(version)) > 0 {
+	// A repeat may need -min-up=0 at once, if only one server serves.
+	isReturnToOutage := version != r.Version && r.describeOutage(version, canaries...) != ""
+	if r.wereAllDown() || isReturnToOutage {
 		// The command may be pasted after the outage, when the servers carry requests again.
 		r = r.afterEmergency()
 	}

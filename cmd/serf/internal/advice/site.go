@@ -96,11 +96,8 @@ func (r Release) describeReturn(usual string) string {
 	if r.isWantedInDoubt() {
 		return "No server is known to serve the wanted version " + r.wanted() + onlyIf
 	}
-	// A canary of a fix may be on the only server where the wanted version fails.
-	for _, among := range [][]string{r.Canaries, nil} {
-		if outage := r.describeOutage(r.wanted(), among...); outage != "" {
-			return outage + onlyIf
-		}
+	if outage := r.describeOutage(r.wanted(), r.Canaries...); outage != "" {
+		return outage + onlyIf
 	}
 	return usual
 }
@@ -121,7 +118,7 @@ func (r Release) wasAnyUp() bool    { return r.downBefore() < len(r.WasUp) }
 // downWith returns the servers that were down with version when the command started, if they are
 // most of those that had it. A canary that had the fix already does not count, nor does a new
 // server. among limits the servers, unless it is empty.
-func (r Release) downWith(version string, among ...string) (down []string) {
+func (r Release) downWith(version string, among []string) (down []string) {
 	up := 0
 	for _, name := range slices.Sorted(maps.Keys(r.Had)) {
 		isAmong := len(among) == 0 || slices.Contains(among, name)
@@ -140,9 +137,13 @@ func (r Release) downWith(version string, among ...string) (down []string) {
 	return down
 }
 
-// describeOutage returns the result of downWith as a sentence without its period, or "".
-func (r Release) describeOutage(version string, among ...string) string {
-	down := r.downWith(version, among...)
+// describeOutage returns the result of downWith as a sentence without its period, or "". It looks
+// at the canaries first, because a fix may be tried on the only server where the version fails.
+func (r Release) describeOutage(version string, canaries ...string) string {
+	down := r.downWith(version, canaries)
+	if len(down) == 0 {
+		down = r.downWith(version, nil)
+	}
 	if len(down) == 0 {
 		return ""
 	}
