@@ -43,7 +43,7 @@ func TestDialSyslogSurvivesAPause(t *testing.T) {
 }
 
 // dialForever connects again and again. It prints a line after each thousand connections, and ends
-// with the first error, or when nobody reads its output.
+// with the first error, or when its output is closed.
 func dialForever(path string) {
 	for {
 		for range 1000 {
