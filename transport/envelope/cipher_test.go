@@ -149,3 +149,29 @@ func TestEmptyTextHasNoValidPadding(t *testing.T) {
 	_, err := cutPadding(nil)
 	testutil.Want(t, "error", err, ErrPadding)
 }
+
+func TestKeyringWithoutNoncesIsAnError(t *testing.T) {
+	ring := mustRing(t, key16)
+	for name, c := range map[string]struct {
+		cfg    Config
+		nonces NonceSource
+		ring   *Keyring
+		want   error
+	}{
+		"nil":         {Config{}, nil, ring, errNoNonces},
+		"nil counter": {Config{}, (*NonceCounter)(nil), ring, errNoNonces},
+		"XChaCha20":   {Config{Cipher: XChaCha20}, nil, ring, errNoNonces},
+		"no keyring":  {Config{}, nil, nil, nil},
+		"plaintext":   {Config{SendPlaintext: true}, nil, ring, nil},
+	} {
+		sealer := NewSealer(c.cfg, c.nonces)
+		check := func(got []byte, err error) {
+			t.Helper()
+			if isUnchanged := string(got) == "before"; !errors.Is(err, c.want) || isUnchanged != (err != nil) {
+				t.Errorf("%s: got %q and error %v, want error %v", name, got, err, c.want)
+			}
+		}
+		check(sealer.SealPacket([]byte("before"), c.ring, []byte("\x08hello"), []uint16{6}, false))
+		check(sealer.SealStream([]byte("before"), c.ring, []byte("\x08hello"), true))
+	}
+}

@@ -48,6 +48,10 @@ var (
 	ErrLength = errors.New("declared length out of range")
 )
 
+// errNoNonces reports a mistake in the calling program, so its text is for the programmer.
+var errNoNonces = errors.New("a keyring needs nonces: pass NewNonceCounter(seed) to NewSealer, " +
+	"with a seed from crypto/rand")
+
 // otherProtocolError is ErrNotEncrypted for data that is not gossip either. It also matches
 // ErrType.
 type otherProtocolError struct{}

@@ -1,6 +1,7 @@
 package envelope_test
 
 import (
+	"crypto/rand"
 	"fmt"
 
 	"serf/transport/envelope"
@@ -15,7 +16,8 @@ func Example() {
 	cfg := envelope.Default()
 	cfg.Label = "blue"
 
-	var seed [envelope.NonceSeedBytes]byte // from crypto/rand in a real program
+	var seed [envelope.NonceSeedBytes]byte
+	rand.Read(seed[:]) // each Sealer needs a new seed
 	sealer := envelope.NewSealer(cfg, envelope.NewNonceCounter(seed))
 	packet, err := sealer.SealPacket(nil, ring, []byte("\x08hello\x08world"), []uint16{6, 6}, true)
 	if err != nil {

@@ -22,8 +22,14 @@ type Sealer struct {
 }
 
 // NewSealer returns a Sealer. It panics if cfg is not valid.
+//
+// A Sealer that encrypts needs nonces: pass [NewNonceCounter] with a new seed from crypto/rand. If
+// nonces is nil, SealPacket and SealStream return an error whenever they would have to encrypt.
 func NewSealer(cfg Config, nonces NonceSource) *Sealer {
 	cfg = cfg.mustBeValid()
+	if counter, ok := nonces.(*NonceCounter); ok && counter == nil {
+		nonces = nil // for example, a variable that is set only if a key is configured
+	}
 	return &Sealer{cfg: cfg, nonces: nonces, data: packetData(cfg.SentLabel())}
 }
 
@@ -33,16 +39,20 @@ func NewSealer(cfg Config, nonces NonceSource) *Sealer {
 // of ring, if there is one.
 //
 // Errors are ErrEmpty, ErrTruncated if sizes do not add up to len(body), and ErrTooLarge for more
-// than 255 messages or more than a datagram can hold. SealPacket then returns dst unchanged.
+// than 255 messages or more than a datagram can hold. Encryption fails if the Sealer has no nonces.
+// After an error, SealPacket returns dst unchanged.
 func (s *Sealer) SealPacket(dst []byte, ring *Keyring, body []byte, sizes []uint16, checksum bool) ([]byte, error) {
 	if err := checkSizes(body, sizes); err != nil {
 		return dst, &DecodeError{"packet", err}
+	}
+	encrypted := s.encrypts(ring)
+	if encrypted && s.nonces == nil {
+		return dst, &DecodeError{"encrypt", errNoNonces}
 	}
 	start := len(dst)
 	dst = slices.Grow(dst, len(body)+2+2*len(sizes)+s.cfg.Overhead(ring))
 	dst = appendLabel(dst, s.cfg.SentLabel())
 	payloadAt := len(dst)
-	encrypted := ring.Len() > 0 && !s.cfg.SendPlaintext
 	if encrypted {
 		dst = dst[:payloadAt+sealHeaderBytes(s.cfg.version())]
 	}
@@ -68,21 +78,23 @@ func (s *Sealer) SealPacket(dst []byte, ring *Keyring, body []byte, sizes []uint
 // initiator, and the message. The message is compressed if this makes it shorter, and encrypted
 // with the primary key of ring, if there is one.
 //
-// Errors are ErrEmpty, and ErrTooLarge if a peer would reject the message. SealStream then returns
-// dst unchanged.
+// Errors are ErrEmpty, and ErrTooLarge if a peer would reject the message. Encryption fails if the
+// Sealer has no nonces. After an error, SealStream returns dst unchanged.
 func (s *Sealer) SealStream(dst []byte, ring *Keyring, message []byte, initiator bool) ([]byte, error) {
 	switch {
 	case len(message) == 0:
 		return dst, &DecodeError{"stream", ErrEmpty}
 	case len(message) > s.cfg.StreamBytesMax:
 		return dst, tooLarge("stream", len(message), s.cfg.StreamBytesMax)
+	case s.encrypts(ring) && s.nonces == nil:
+		return dst, &DecodeError{"encrypt", errNoNonces}
 	}
 	start := len(dst)
 	dst = slices.Grow(dst, len(message)+frameHeaderBytes+s.cfg.Overhead(ring))
 	if initiator {
 		dst = appendLabel(dst, s.cfg.SentLabel())
 	}
-	if ring.Len() == 0 || s.cfg.SendPlaintext {
+	if !s.encrypts(ring) {
 		bodyAt := len(dst)
 		return s.compress(append(dst, message...), bodyAt), nil
 	}
@@ -99,6 +111,8 @@ func (s *Sealer) SealStream(dst []byte, ring *Keyring, message []byte, initiator
 	s.frameData = appendFrameData(s.frameData[:0], dst[frameAt:payloadAt], s.cfg.SentLabel())
 	return s.encrypt(dst, payloadAt, ring, s.frameData), nil
 }
+
+func (s *Sealer) encrypts(ring *Keyring) bool { return ring.Len() > 0 && !s.cfg.SendPlaintext }
 
 func tooLarge(layer string, n, limit int) error {
 	return &DecodeError{layer, fmt.Errorf("%w (%d > %d bytes)", ErrTooLarge, n, limit)}
