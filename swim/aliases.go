@@ -180,7 +180,8 @@ var (
 	ErrRemote = stream.ErrRemote
 	// ErrReply means that the reply does not match the request.
 	ErrReply = stream.ErrReply
-	// ErrIncompatible means that a peer uses unsupported protocol versions.
+	// ErrIncompatible means that a peer uses unsupported protocol versions. To join Serf agents,
+	// set Config.DelegateMin, DelegateMax and DelegateVersion to 2, 5 and 4.
 	ErrIncompatible = pushpull.ErrIncompatible
 	// ErrOtherCluster means that the agent at an address is not the expected member, and knows no
 	// member of this cluster.

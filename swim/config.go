@@ -40,7 +40,7 @@ type Config struct {
 	// replaces all received ports.
 	ProtocolVersion uint8
 	// DelegateMin, DelegateMax and DelegateVersion are the supported and used versions of the
-	// application protocol.
+	// application protocol. Default: 0. To join Serf agents, set them to 2, 5 and 4.
 	DelegateMin, DelegateMax, DelegateVersion uint8
 
 	// PacketBytesMax is the maximum size of a packet before encryption, including the two bytes of

@@ -15,7 +15,18 @@ import (
 	"serf/transport/envelope"
 )
 
-// driver connects a node to sockets and to the clock, without encryption.
+// driver connects a node to sockets and to the clock. It omits three things that a real program
+// needs, and that package agent has:
+//
+//   - A graceful leave. The other members report a driver that stops as failed. To avoid that, pass
+//     node.Leave to input, and wait some seconds for EventLeft before stop.
+//   - Repeated joins. A failed Join is not repeated, and the two sides of a long partition stay
+//     apart. Pass node.JoinSeed to input from time to time, for each seed that is not alive.
+//   - Encryption. Any host that reaches the port can join, and can forge messages. Pass a keyring
+//     instead of nil to SealPacket, SealStream, OpenPacket and NewScanner. Also pass
+//     envelope.NewNonceCounter to NewSealer, with a seed from crypto/rand.
+//
+// It also logs every rejected packet and stream, so a peer can fill the log.
 type driver struct {
 	sockets *transport.Net
 	onEvent func(*swim.Event) // must neither block nor call input
@@ -27,10 +38,11 @@ type driver struct {
 	stopped bool
 }
 
-func startDriver(name string, onEvent func(*swim.Event)) *driver {
+// startDriver starts a node on a free port of the loopback interface, which other hosts cannot
+// reach. For a cluster of several hosts, bind to an address of the host.
+func startDriver(cfg swim.Config, onEvent func(*swim.Event)) *driver {
 	sockets := must(transport.Listen(transport.Config{Bind: netip.MustParseAddrPort("127.0.0.1:0")}))
-	cfg := swim.DefaultLAN()
-	cfg.Name, cfg.Advertise = name, sockets.LocalAddr()
+	cfg.Advertise = sockets.LocalAddr()
 	d := &driver{sockets: sockets, onEvent: onEvent, sealer: envelope.NewSealer(envelope.Config{}, nil)}
 	d.node = must(swim.New(cfg, time.Now(), rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))))
 	tick := func() { d.input(func(now time.Time) error { d.node.HandleDeadline(now); return nil }) }
@@ -57,16 +69,20 @@ func (d *driver) input(f func(now time.Time) error) (reply []byte) {
 	}
 	for e := d.node.NextEffect(); e != nil; e = d.node.NextEffect() {
 		switch e.Kind {
-		case swim.EffectPacket: // the protocol copes with a packet that is not sent
-			data := must(d.sealer.SealPacket(nil, nil, e.Batch.Body, e.Batch.Sizes, e.Checksum))
-			d.sockets.WriteBatch([]transport.Outgoing{{To: e.To, Data: data}})
+		case swim.EffectPacket:
+			if err := d.sendPacket(e); err != nil { // the protocol copes with lost packets
+				log.Printf("packet to %v: %v", e.To, err)
+			}
 		case swim.EffectDial:
-			go d.dial(*e, d.seal(e))
+			go d.dial(*e, d.seal(streamMessage(e), true))
 		case swim.EffectReply:
-			reply = d.seal(e)
+			reply = d.seal(streamMessage(e), false)
 		case swim.EffectClose: // an accepted stream ends now, and a dialled one at its deadline
 		case swim.EffectEvent:
 			d.onEvent(e.Event)
+			if e.Event.Kind == swim.EventUser && e.Event.Exchange.IsAccepted() {
+				reply = d.seal(swim.AppendUserReply(nil), false) // SendUserRequest waits for this
+			}
 		}
 	}
 	if at, _ := d.node.NextDeadline(); !at.IsZero() {
@@ -75,13 +91,29 @@ func (d *driver) input(f func(now time.Time) error) (reply []byte) {
 	return reply
 }
 
-// seal returns what e writes to a stream. If that is too large, it is nil, and the exchange fails.
-func (d *driver) seal(e *swim.Effect) []byte {
-	message := e.Body
-	if e.State != nil {
-		message = swim.AppendState(nil, e.State)
+func (d *driver) sendPacket(e *swim.Effect) error {
+	data, err := d.sealer.SealPacket(nil, nil, e.Batch.Body, e.Batch.Sizes, e.Checksum)
+	if err == nil {
+		_, err = d.sockets.WriteBatch([]transport.Outgoing{{To: e.To, Data: data}})
 	}
-	data, _ := d.sealer.SealStream(nil, nil, message, e.Kind == swim.EffectDial)
+	return err
+}
+
+// streamMessage returns the message that e writes to a stream.
+func streamMessage(e *swim.Effect) []byte {
+	if e.State != nil {
+		return swim.AppendState(nil, e.State)
+	}
+	return e.Body
+}
+
+// seal returns the bytes to write to a stream. After an error, such as a message that is too large,
+// it returns nil, and the peer gets nothing.
+func (d *driver) seal(message []byte, isDialled bool) []byte {
+	data, err := d.sealer.SealStream(nil, nil, message, isDialled)
+	if err != nil {
+		log.Printf("stream: %v", err)
+	}
 	return data
 }
 
@@ -89,9 +121,16 @@ func (d *driver) readPackets() {
 	opener := envelope.NewOpener(envelope.Config{})
 	for batch := new(transport.Batch); d.sockets.ReadBatch(batch) == nil; {
 		for _, p := range batch.Packets {
-			messages, _ := opener.OpenPacket(nil, p.Data) // an invalid packet has none
+			messages, err := opener.OpenPacket(nil, p.Data)
+			if err != nil { // for example, the sender has another key or label
+				log.Printf("packet from %v: %v", p.From, err)
+				continue
+			}
 			for m, ok := messages.Next(); ok; m, ok = messages.Next() {
 				d.input(func(now time.Time) error { return d.node.HandlePacket(now, p.From, m) })
+			}
+			if n := messages.Truncated() + messages.Rejected(); n > 0 {
+				log.Printf("packet from %v: %d invalid messages", p.From, n)
 			}
 		}
 	}
@@ -103,7 +142,12 @@ func (d *driver) acceptStreams() {
 		if err != nil {
 			return
 		}
-		go func() { defer conn.Close(); d.receive(conn, swim.Accepted(i)) }()
+		go func() {
+			defer conn.Close()
+			if err := d.receive(conn, swim.Accepted(i)); err != nil {
+				log.Printf("stream from %v: %v", conn.RemoteAddr(), err)
+			}
+		}()
 	}
 }
 
@@ -181,7 +225,9 @@ func Example_driver() {
 	joined, failed := make(chan string, 64), make(chan string, 64)
 	var all []*driver
 	for _, name := range []string{"a", "b", "c"} {
-		d := startDriver(name, func(e *swim.Event) {
+		cfg := swim.DefaultLAN()
+		cfg.Name = name
+		d := startDriver(cfg, func(e *swim.Event) {
 			if e.Kind == swim.EventJoin {
 				joined <- e.Info.Name
 			} else if e.Kind == swim.EventLeave && !e.Left {

@@ -77,8 +77,9 @@ const (
 	// EventConflict reports that Other has the same name as Info, but another address.
 	EventConflict
 	// EventUser delivers the user message Payload from From. If it arrived over a stream, that is
-	// Exchange. The application may reply to a SendUserRequest with AppendUserReply or
-	// AppendErrorMessage. Otherwise the stream is closed.
+	// Exchange, and a Close of that stream follows. The sender of a SendUserRequest waits for a
+	// reply, which the node does not make. Before the driver closes the stream, it must write the
+	// result of AppendUserReply or AppendErrorMessage to it. Otherwise the request fails.
 	EventUser
 	// EventPingAcked reports that Info acked a direct ping after RTT with Payload.
 	EventPingAcked
@@ -133,6 +134,40 @@ const (
 	// broadcasts may be outdated.
 	EventAbsent
 )
+
+var eventNames = [...]string{
+	EventJoin:             "join",
+	EventLeave:            "leave",
+	EventUpdate:           "update",
+	EventConflict:         "conflict",
+	EventUser:             "user",
+	EventPingAcked:        "ping acked",
+	EventExchange:         "exchange",
+	EventLeft:             "left",
+	EventMetaBroadcast:    "meta broadcast",
+	EventProbeFailed:      "probe failed",
+	EventProbeLate:        "probe late",
+	EventSuspicionExpired: "suspicion expired",
+	EventRefuted:          "refuted",
+	EventUDPFailed:        "UDP failed",
+	EventReclaimed:        "reclaimed",
+	EventReaped:           "reaped",
+	EventPushPull:         "push/pull",
+	EventPushPullFailed:   "push/pull failed",
+	EventRejected:         "rejected",
+	EventVersions:         "versions",
+	EventRefused:          "refused",
+	EventDigest:           "digest",
+	EventAbsent:           "absent",
+}
+
+// String returns the name of k, such as "probe failed" for EventProbeFailed.
+func (k EventKind) String() string {
+	if k == 0 || int(k) >= len(eventNames) {
+		return fmt.Sprintf("EventKind(%d)", uint8(k))
+	}
+	return eventNames[k]
+}
 
 // Event reports a change in the cluster. Info and Other are immutable. Payload is valid until the
 // next input.

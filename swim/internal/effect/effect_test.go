@@ -136,3 +136,18 @@ func TestBurstOfEventsNeedsFewAllocations(t *testing.T) {
 		t.Errorf("got %v allocations, want at most 15", allocations)
 	}
 }
+
+func TestEachEventKindHasItsOwnName(t *testing.T) {
+	kinds := map[string]EventKind{}
+	for k := EventJoin; k <= EventAbsent; k++ {
+		if name := k.String(); name == "" || name != eventNames[k] || kinds[name] != 0 {
+			t.Errorf("kind %d has the name %q, which is missing or not unique", k, name)
+		}
+		kinds[k.String()] = k
+	}
+	for k, want := range map[EventKind]string{0: "EventKind(0)", EventProbeFailed: "probe failed", 255: "EventKind(255)"} {
+		if got := k.String(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -64,8 +64,9 @@ type State struct {
 	Join bool
 	// Members contains all members that the sender knows, including itself, in any order.
 	Members []table.MemberState
-	// User is the state of the application, or empty. The application sets it in Dial and Reply
-	// effects before it passes them to the driver.
+	// User is the state of the application, or empty. It is empty in the effects of a node. To send
+	// a user state, copy the State of a Dial or Reply effect, set User in the copy, and encode the
+	// copy. The node ignores User in a received State, so the driver passes it to the application.
 	User []byte
 }
 
