@@ -125,7 +125,7 @@ var (
 	inHandlerIO   = section{handlersPage, "Input and output"}
 
 	inEventHandlers = section{eventsPage, "Event handlers"}
-	inTogether      = section{eventsPage, "Can two scripts run together?"}
+	inTogether      = section{handlersPage, "Can two scripts run together?"}
 	inCoalescing    = section{eventsPage, "When each event matters"}
 
 	inReload        = section{"docs/install.md", "Check and reload"}
