@@ -25,11 +25,15 @@ func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results 
 	r := call.request
 	facts := advice.Release{
 		Call: callOf(c), Service: r.Service, Version: string(r.Payload), Canaries: r.Canaries, Batch: r.Batch, MinUp: r.MinUp, DryRun: r.DryRun,
-		WasUp: make(map[string]bool), Had: make(map[string]string), Summary: call.summary, Results: results,
+		WaitHealthy: r.WaitHealthy, WasUp: make(map[string]bool), Had: make(map[string]string), Drains: make(map[string]string),
+		Summary: call.summary, Results: results,
 	}
 	for name, m := range before {
 		service := config.ServiceTags(m.Tags).Service(r.Service)
 		isInMaintenance := service.HasDrain && !service.HasIdleDrain()
+		if m.Status == "alive" && isInMaintenance {
+			facts.Drains[name] = service.Reason
+		}
 		if m.Status == "left" || isInMaintenance {
 			continue
 		}

@@ -148,6 +148,16 @@ var storiesWithoutCommit = []story{
 		s.clear("fail.web1")
 		s.followTo(c, "v1")
 	}},
+	{advice.RollBackPastWanted, "RollBackPastWanted/all go down", func(s *stage) {
+		c := s.loseSiteDuringRelease(3, "v2.broken", "v3.broken")
+		s.awaitText(c, "^Only if there is no shared cause, roll back to the version before v2: ")
+		s.followTo(c, "v1")
+	}},
+	{advice.RestartWanted, "RestartWanted/all go down", func(s *stage) {
+		c := s.loseSiteDuringRelease(2, "database.away")
+		s.clear("database.away")
+		s.followTo(c, "v2")
+	}},
 	{advice.ResumeRollback, "ResumeRollback", func(s *stage) { s.followTo(s.cancelRollback(), "v1") }},
 	{advice.AbandonRollback, "AbandonRollback", func(s *stage) { s.followTo(s.cancelRollback(), "v2") }},
 	{advice.FinishEarlierRollback, "FinishEarlierRollback", func(s *stage) {
@@ -204,6 +214,20 @@ func (s *stage) releaseWithoutDatabase(version string) *runningCommand {
 	defer s.clear("database.away")
 	s.awaitUp()
 	return s.end(s.release(shortWait+"-batch=100% -min-up=0 "+version), 2, "no server reports that it serves")
+}
+
+// loseSiteDuringRelease sets the files while web2 installs v3, and returns when that release has
+// failed. v1 and v2 have worked until then.
+func (s *stage) loseSiteDuringRelease(servers int, files ...string) *runningCommand {
+	s.serve(servers, "v1")
+	s.end(s.release(shortWait+"-batch=100% -min-up=0 v2"), 0) // a revert has these flags
+	c, resume := s.holdRelease("web2", shortWait+"v3")
+	for _, name := range files {
+		s.set(name)
+	}
+	s.awaitUp()
+	resume()
+	return s.end(c, 2, `^Serving now: no server .*\nNo server is known to serve any more, so first look for a shared cause`)
 }
 
 var storiesOfStops = []story{
@@ -298,6 +322,36 @@ var storiesOfHints = []story{
 		s.follow(s.end(c, 2), "stopped 1 script")
 		s.wantServing("v1")
 	}},
+	{advice.StopInstall, "StopInstall/cancelled", func(s *stage) {
+		s.serve(2, "v1", "v2")
+		c, _ := s.holdRelease("web1", "-follow v3")
+		s.awaitText(c, `web1.* running$`)
+		s.cancel(c, 2)
+		rollback := s.release("v1")
+		s.follow(c, "stopped 1 script")
+		s.end(rollback, 0)
+		s.wantServing("v1")
+	}},
+	{advice.StopAwaited, "StopAwaited/rollback", func(s *stage) {
+		s.serve(2, "v1", "v2")
+		fix, _ := s.holdRelease("web2", "v3")
+		rollback := s.release("v1")
+		s.awaitText(rollback, `still waiting for its turn: .*\nhint: only if a script hangs on web2, `)
+		s.follow(rollback, "stopped 1 script")
+		s.end(rollback, 0)
+		s.end(fix, 2)
+		s.wantServing("v1")
+	}},
+	{advice.StopAwaited, "StopAwaited/own script", func(s *stage) {
+		s.serve(2, "v1")
+		c, _ := s.holdRelease("web1", "v2")
+		s.awaitText(c, `still waiting for its script\nhint: only if a script hangs on web1, `)
+		s.follow(c, "stopped 1 script")
+		s.end(c, 2, "reverted to v1")
+		s.wantServing("v1")
+	}},
+	{advice.EndMaintenance, "EndMaintenance/too few", func(s *stage) { s.releaseAfterForgottenDrain("v2") }},
+	{advice.EndMaintenance, "EndMaintenance/canary", func(s *stage) { s.releaseAfterForgottenDrain("-min-up=0 -node=web2 v2") }},
 	{advice.ListVersions, "ListVersions", func(s *stage) {
 		s.follow(s.cancelRelease(), `^Wanted: v1,`, `^web1 +v2 `)
 	}},
@@ -323,6 +377,30 @@ var storiesOfHints = []story{
 	{advice.ShowHelp, "ShowHelp", func(s *stage) {
 		s.follow(s.end(s.paste("", "serf release -service=http help"), 1), "^Usage: serf release")
 	}},
+}
+
+// releaseAfterForgottenDrain ends the maintenance that has refused a release of v2, and repeats it.
+func (s *stage) releaseAfterForgottenDrain(words string) {
+	s.serve(2, "v1")
+	s.end(s.paste("web2", "serf tags -set drain_http=disk"), 0)
+	s.awaitUp("web1")
+	s.followOn("web2", s.end(s.release(words), 1, `^hint: if the maintenance of web2 \(drain_http=disk\) is over`))
+	s.end(s.release(words), 0)
+	testutil.Want(s, "the version of web2", s.read("web2.version"), "v2")
+	s.awaitUp(s.servers...)
+}
+
+func TestSlowVersionIsReleasedWithALongerWait(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, advice.Purposes)
+	s.serve(2, "v1")
+	s.set("v2.broken") // until it has started
+	s.end(s.release("-wait-healthy=2s v2"), 2, `^v2 has not passed its check on web1 within -wait-healthy=2s\. If it needs longer`)
+	c := s.release("-wait-healthy=3m v2")
+	s.awaitText(c, "^web1: after .* still waiting for its check to pass")
+	s.clear("v2.broken")
+	s.end(c, 0)
+	s.wantServing("v2")
 }
 
 func TestEachNoReplyHasItsHint(t *testing.T) {

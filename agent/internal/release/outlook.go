@@ -27,13 +27,16 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 	}
 	sentences := make(map[string]string)
 	for version, names := range servers { //order-free: fills a map
-		var parts, keeping, leased []string
+		var parts, keeping, leased, down []string
 		left := leaseTime
 		for _, name := range names {
 			if statuses[name].Leased {
 				leased, left = append(leased, name), min(left, statuses[name].LeaseLeft)
 			} else {
 				keeping = append(keeping, name)
+			}
+			if statuses[name].Leased && statuses[name].Health == Down {
+				down = append(down, name)
 			}
 		}
 		differs := func(s *Status) bool {
@@ -43,7 +46,7 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 		case isComplete && !site.isMissingServers && !slices.ContainsFunc(site.statuses, differs):
 			parts, keeping = []string{"all servers have it, so it stays until the next release"}, nil
 		case len(leased) > 0:
-			parts = []string{site.describeLease(ListNames(leased), wanted.Version, left)}
+			parts = []string{site.describeLease(leased, down, wanted.Version, left)}
 		}
 		if len(keeping) > 0 {
 			parts = append(parts, "it stays on "+ListNames(keeping)+" until the next release")
@@ -73,12 +76,19 @@ func (o *outlook) add(name string, status *Status, wanted Release) {
 	}
 }
 
-func (o *outlook) describeLease(servers, wanted string, left time.Duration) string {
+// describeLease is about the servers with a lease of one version. down are those of them on which
+// the service is down.
+func (o *outlook) describeLease(leased, down []string, wanted string, left time.Duration) string {
+	servers := ListNames(leased)
+	stays := "it keeps serving on " + servers
+	if len(down) > 0 {
+		stays = "it is down on " + ListNames(down) + "; wherever it works, it keeps serving"
+	}
 	switch {
 	case o.failedOn != "":
-		return fmt.Sprintf("it keeps serving on %s until %s has been installed on %s, where that has failed", servers, wanted, o.failedOn)
+		return fmt.Sprintf("%s until %s has been installed on %s, where that has failed", stays, wanted, o.failedOn)
 	case o.isWantedFailing():
-		return fmt.Sprintf("it keeps serving on %s as long as %s%s", servers, wanted, detailFailing)
+		return fmt.Sprintf("%s as long as %s%s", stays, wanted, detailFailing)
 	case left < time.Second:
 		return fmt.Sprintf("%s will return to %s in the next free turn", servers, wanted)
 	}

@@ -21,6 +21,7 @@ func TestOutlookSaysWhatServersWillDo(t *testing.T) {
 		"wanted is down":    {a: leased, b: with(wanted, func(s *Status) { s.Health = Down }), want: "it keeps serving on a as long as v1" + detailFailing},
 		"failed revert":     {a: leased, b: Status{Version: Unfinished, FailedVersion: "v1"}, want: "it keeps serving on a until v1 has been installed on b, where that has failed"},
 		"that host is gone": {a: with(leased, func(s *Status) { s.FailedOn = "c" }), b: wanted, want: "it keeps serving on a until v1 has been installed on c, where that has failed"},
+		"database is away":  {a: with(leased, func(s *Status) { s.Health, s.FailedOn = Down, "b" }), b: wanted, want: "it is down on a; wherever it works, it keeps serving until v1 has been installed on b, where that has failed"},
 		"a third reboots":   {a: leased, b: with(leased, func(s *Status) { s.Reserves = []string{"c"} }), want: "in 40 s, a, b will begin to return to v1, one server at a time"},
 		"older server":      {a: with(kept, func(s *Status) { s.CommitsEarly = false }), b: wanted},
 		"all are wanted":    {a: wanted, b: wanted},

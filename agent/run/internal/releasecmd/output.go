@@ -87,6 +87,22 @@ func (o *releaseOutput) note(line string) {
 	}
 }
 
+// stallObserver is an observer that can print the command which ends a hung script. Only the
+// command line knows the flags for that command, so the text cannot be a note.
+type stallObserver interface {
+	// Stalled follows the repeated note of a wait that a hung script on the servers would explain.
+	Stalled(servers []string)
+}
+
+// noteStalled does nothing if servers is empty.
+func (o *releaseOutput) noteStalled(servers []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if observer, ok := o.observer.(stallObserver); ok && len(servers) > 0 {
+		observer.Stalled(servers)
+	}
+}
+
 // noteUnanswered sets Cause.Unanswered for the next report of a server.
 func (o *releaseOutput) noteUnanswered(server string, unanswered bool) {
 	o.mu.Lock()

@@ -1,6 +1,7 @@
 package releasecmd_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -32,6 +33,22 @@ func TestLongWaitsSayWhatTheyWaitFor(t *testing.T) {
 			"n0: after 10 s, still waiting for its revert, after: check http: status 503",
 		})
 	})
+}
+
+func TestCancelledReleaseReportsOnlyAScriptThatRuns(t *testing.T) {
+	for script, mayGoOn := range map[time.Duration]bool{time.Minute: true, time.Second: false} {
+		runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
+			s.Change(func() { s.Hosts[0].Duration = script })
+			c := s.Release("v1")
+			c.HealthyFor = time.Minute
+			ctx, cancel := context.WithCancel(s.T.Context())
+			time.AfterFunc(20*time.Second, cancel)
+			c.Perform(ctx)
+			testutil.Want(s.T, "the outcome", c.Results["n0"].Outcome, wire.Unknown)
+			testutil.Want(s.T, "the cause", c.Results["n0"].Cause, wire.Cause{MayGoOn: mayGoOn})
+			s.Pass(2 * time.Minute)
+		})
+	}
 }
 
 func TestServerWithoutAReplyIsNotCalledDown(t *testing.T) {

@@ -92,6 +92,7 @@ func (r *releaser) loop(ctx context.Context) *release.Summary {
 		for _, line := range r.waits.notes(time.Now(), r.machine.Awaited()) {
 			r.output.note(line)
 		}
+		r.output.noteStalled(r.waits.takeStalled())
 		select {
 		case input := <-r.inputs:
 			// The input may follow from an interruption, and must not count as the cause.
@@ -114,6 +115,7 @@ func (r *releaser) list() (members []release.Member) {
 	if members != nil {
 		r.notices.setMembers(members)
 		r.balancers.setMembers(list, r.service)
+		r.waits.setMembers(time.Now(), list, r.service)
 	}
 	return members
 }
@@ -233,8 +235,10 @@ func (r *releaser) start(ctx context.Context, s release.Start) {
 	// The start limits only the script. The context also limits the checks and a revert, but
 	// leaves time for -healthy-for after both scripts.
 	ctx, end := context.WithTimeout(ctx, cmp.Or(s.Timeout, wire.DurationMax)+2*r.options.HealthyFor)
+	var isInScript bool // by the last reply
 	run, cancel := r.session.Start(ctx, s, r.balancers.departed(), func(answer *wire.Reply) {
 		r.waits.noteReply(s.Server, answer)
+		isInScript = answer.State == wire.StateRunning || answer.Reverts
 		if answer.State == wire.StateRunning || answer.State == wire.StateChecking {
 			checkBypass()
 		}
@@ -249,7 +253,11 @@ func (r *releaser) start(ctx context.Context, s release.Start) {
 	r.waits.noteStart(s.Server)
 	r.tasks.Go(func() {
 		defer end()
-		result := r.follow(ctx, s, run)
+		began := time.Now()
+		last, details := run()
+		// A cancelled job leaves its script running, and a hung script would hold up the rollback.
+		details.Cause.MayGoOn = isInScript && lacksOutcome(last) && ctx.Err() != nil
+		result := r.conclude(ctx, s, began, last, details)
 		if result.Outcome.Started() {
 			checkBypass() // a quick script may have ended between two replies
 		}
@@ -270,10 +278,13 @@ func (r *releaser) bypassCheck(ctx context.Context, s release.Start) func() {
 	return sync.OnceFunc(func() { r.bypass.check(ctx, s.Server, balancers, r.intent.isRollback) })
 }
 
-// follow takes the start for s to its result. ctx is that of the start.
-func (r *releaser) follow(ctx context.Context, s release.Start, run func() (*wire.Reply, runcmd.Result)) release.Result {
-	began := time.Now()
-	last, details := run()
+// lacksOutcome reports whether the last reply of a start is not from its server, but says that the
+// command has stopped waiting.
+func lacksOutcome(last *wire.Reply) bool { return last.State == wire.Unknown && last.Install == nil }
+
+// conclude returns the result of the start for s, which has ended with the reply last. ctx is the
+// context of that start.
+func (r *releaser) conclude(ctx context.Context, s release.Start, began time.Time, last *wire.Reply, details runcmd.Result) release.Result {
 	result := toInstallResult(last)
 	if result.Outcome == release.Busy {
 		r.waits.noteBusy(s.Server, result)
@@ -284,9 +295,9 @@ func (r *releaser) follow(ctx context.Context, s release.Start, run func() (*wir
 	refusal := r.waits.end(s.Server)
 	hasExpired := errors.Is(ctx.Err(), context.DeadlineExceeded)
 	isScriptLate := s.Timeout > 0 && time.Since(began) >= s.Timeout && last.Elapsed > 0
-	mayGoOn := last.State == wire.Unknown && last.Install == nil && (hasExpired || isScriptLate)
+	hasTimedOut := lacksOutcome(last) && (hasExpired || isScriptLate)
 	switch limit := "-timeout=" + runlink.FormatDuration(r.options.Timeout); {
-	case mayGoOn:
+	case hasTimedOut:
 		result.Detail = "no outcome within " + limit + "; the install may go on"
 	case result.Outcome == release.Skipped && hasExpired:
 		result.Detail = "the script has not started within " + limit
@@ -295,7 +306,7 @@ func (r *releaser) follow(ctx context.Context, s release.Start, run func() (*wir
 		}
 	}
 	if last.State.Started() {
-		details.FailedOutput, details.Cause.MayGoOn = last.FailedOutput, mayGoOn
+		details.FailedOutput, details.Cause.MayGoOn = last.FailedOutput, details.Cause.MayGoOn || hasTimedOut
 		r.output.noteDetails(s.Server, details)
 	}
 	return result

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/agent/internal/release"
+	"serf/agent/internal/servicetag"
 	"serf/agent/run/internal/wire"
 )
 
@@ -33,6 +34,7 @@ type wait struct {
 	text       string
 	since, due time.Time
 	refusal    release.Result // the last one of waitTurn; may be zero
+	wasNoted   bool
 }
 
 // waits finds the waits of a release that take long. It is safe for concurrent use.
@@ -42,6 +44,10 @@ type waits struct {
 	mu sync.Mutex
 	// These are by server. One server can be in both, as when its earlier install is in progress.
 	starts, questions map[string]*wait
+	// installs has the time since which the tags of a server show an install that has begun its
+	// script. The install may belong to another command, or be a catch-up.
+	installs map[string]time.Time
+	stalled  []string // see takeStalled
 }
 
 func newWaits(healthyFor time.Duration) *waits {
@@ -131,6 +137,48 @@ func (w *waits) endTurns() {
 	maps.DeleteFunc(w.starts, func(_ string, current *wait) bool { return current.kind == waitTurn })
 }
 
+// setMembers passes the current member list.
+func (w *waits) setMembers(now time.Time, list map[string]wire.Member, service string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	installs := make(map[string]time.Time)
+	for name, m := range list {
+		s := servicetag.Tags(m.Tags).Service(service)
+		if s.InDeploy && s.Version == release.Unfinished && wire.AsServer(m, service).Presence == release.Alive {
+			installs[name] = cmp.Or(w.installs[name], now)
+		}
+	}
+	w.installs = installs
+}
+
+// suspects returns the servers on which a hung script would explain the wait for server. The
+// caller holds mu.
+func (w *waits) suspects(now time.Time, server string, kind waitKind) (servers []string) {
+	switch kind {
+	case waitScript, waitRevert:
+		return []string{server}
+	case waitTurn:
+		for name, since := range w.installs {
+			// An install of this command has its own wait, which knows whether a script runs.
+			isOwn := w.starts[name] != nil && w.starts[name].kind != waitTurn
+			if !isOwn && now.Sub(since) >= waitInterval {
+				servers = append(servers, name)
+			}
+		}
+	}
+	return servers
+}
+
+// takeStalled returns the sorted servers on which a hung script would explain a wait that notes has
+// reported since the last call, and not for the first time.
+func (w *waits) takeStalled() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	servers := slices.Compact(slices.Sorted(slices.Values(w.stalled)))
+	w.stalled = nil
+	return servers
+}
+
 // notes returns a line for each reason of the waits that are due. awaited is the result of
 // release.Command.Awaited.
 func (w *waits) notes(now time.Time, awaited map[string]string) (lines []string) {
@@ -138,7 +186,7 @@ func (w *waits) notes(now time.Time, awaited map[string]string) (lines []string)
 	defer w.mu.Unlock()
 	maps.DeleteFunc(w.questions, func(server string, _ *wait) bool { return awaited[server] == "" })
 	for server, text := range awaited {
-		w.questions[server] = cmp.Or(w.questions[server], &wait{since: now, due: now.Add(longWait)})
+		w.questions[server] = cmp.Or(w.questions[server], &wait{kind: waitReply, since: now, due: now.Add(longWait)})
 		w.questions[server].text = text
 	}
 	servers := make(map[string][]string) // by the rest of the line
@@ -147,7 +195,10 @@ func (w *waits) notes(now time.Time, awaited map[string]string) (lines []string)
 			if now.Before(current.due) {
 				continue
 			}
-			current.due = now.Add(waitInterval)
+			if current.wasNoted {
+				w.stalled = append(w.stalled, w.suspects(now, server, current.kind)...)
+			}
+			current.due, current.wasNoted = now.Add(waitInterval), true
 			text := fmt.Sprintf("after %d s, still waiting for %s", now.Sub(current.since)/time.Second, current.text)
 			if current.refusal.Detail != "" {
 				text += ": " + current.refusal.Detail

@@ -40,3 +40,35 @@ func TestEachWaitIsNotedByItsOwnAgeAndReason(t *testing.T) {
 			"a, c: after 70 s, still waiting for its script")
 	})
 }
+
+func TestRepeatedNoteNamesTheScriptsThatMayHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWaits(0)
+		server := func(status, version string) wire.Member {
+			return wire.Member{Status: status, Tags: map[string]string{"down_http": "80", "deploying_http": "release", "release_http": version}}
+		}
+		list := map[string]wire.Member{
+			"hung": server("alive", "unfinished"), "checking": server("alive", "unfinished"),
+			"draining": server("alive", "v1"), "failed": server("failed", "unfinished"),
+			"keeps turn": {Status: "alive", Tags: map[string]string{"down_http": "80", "release_http": "unfinished"}},
+		}
+		after := func(d time.Duration, want ...string) {
+			t.Helper()
+			time.Sleep(d)
+			w.setMembers(time.Now(), list, "http")
+			w.notes(time.Now(), map[string]string{"silent": "its reply"})
+			testutil.WantEqual(t, "the stalled servers", w.takeStalled(), want)
+		}
+		w.noteBusy("waiting", release.Result{Detail: "hung has the turn"})
+		w.noteReply("script", &wire.Reply{State: wire.StateRunning})
+		w.noteReply("revert", &wire.Reply{State: wire.StateChecking, Reverts: true})
+		w.noteReply("checking", &wire.Reply{State: wire.StateChecking})
+		after(0)
+		after(longWait)
+		list["just begun"] = server("alive", "unfinished")
+		after(waitInterval, "hung", "revert", "script")
+		after(time.Second)
+		w.endTurns()
+		after(waitInterval, "revert", "script")
+	})
+}

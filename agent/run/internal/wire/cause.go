@@ -23,7 +23,7 @@ type Cause struct {
 
 	// The following occur only in a release.
 	Reverted    bool // the server works again, with the wanted version
-	MayGoOn     bool // the command has stopped waiting for the install
+	MayGoOn     bool // the command has timed out in the install, or was cancelled in its script
 	Unwritable  bool // the server cannot write its release_file
 	Unanswered  bool // the server has no turn, and gets no reply from other servers
 	Balancer    bool // a load balancer has not confirmed the drain
@@ -97,6 +97,8 @@ func CauseOf(detail string) FullCause {
 	if name, cause, _ := strings.Cut(rest, release.DetailUnconfirmed); isAboutBalancer && strings.HasPrefix(cause, DetailSilentBalancer) {
 		silentBalancer = name
 	}
+	// In a release, the result of the revert follows the failure of the check.
+	hadPassed := ends(release.DetailHadPassed) || has(release.DetailHadPassed+"; ")
 	denial := detail
 	if begins(DetailRecordOf) {
 		// A server in maintenance rejects the key only at the commit, and names the record first.
@@ -109,7 +111,7 @@ func CauseOf(detail string) FullCause {
 			MemberLeft:     begins(release.DetailLeft) || ends(release.DetailLeft) || ends(detailLeaving),
 			AgentRestarted: ends(DetailRestarted),
 			CheckPaused:    has(detailPaused),
-			BrokeLate:      begins(release.DetailRelapse) || ends(release.DetailHadPassed),
+			BrokeLate:      begins(release.DetailRelapse) || hadPassed,
 			Overtaken:      begins(DetailPassedAfter) || begins(DetailReplaced),
 			Unconfirmed:    has(DetailEndedBefore),
 			Unwritable:     has(release.DetailUnwritable),

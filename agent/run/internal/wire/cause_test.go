@@ -24,6 +24,7 @@ func TestDetailsOfReleasedAgentsHaveTheirCauses(t *testing.T) {
 		"the run ended before it was back: http is down":               {Unconfirmed: true},
 		"installed v2, but cannot write release_file: timeout":         {Unwritable: true},
 
+		"check http: closed, after it had passed; reverted to v1":        {BrokeLate: true},
 		"exit status 1; reverted to v1":                                  {},
 		"exit status 1; failed to revert to app:1.2: check http: closed": {FailedRevert: "app:1.2"},
 		"the undo has not succeeded: v1: exit status 1":                  {FailedUndo: "v1"},

@@ -12,7 +12,25 @@ import (
 // Ending returns the last lines of a release that has started scripts: what the servers serve, what
 // they will do by themselves, and how to go back.
 func (r Release) Ending() []Line {
-	return slices.Concat(lines(describeServing(r.Overview.Servers)), r.fate(), lines(r.wayBack()))
+	return slices.Concat(lines(describeServing(r.Overview.Servers), r.likelyCause()), r.fate(), lines(r.wayBack()))
+}
+
+// likelyCause names what may be at fault instead of the version, before any line offers another
+// version.
+func (r Release) likelyCause() Line {
+	late := members(r.Results, func(result run.Result) bool {
+		return result.Outcome == run.Unhealthy && !result.Cause.BrokeLate && result.Cause.FailedUndo == ""
+	})
+	switch {
+	case r.Summary.Cause.Superseded, r.hasSiteGoneDown() && r.Summary.IsRollback:
+		// The later release decides what happens next. The fate of a rollback names a shared cause.
+	case r.hasSiteGoneDown():
+		return linef("No server is known to serve any more, so first look for a shared cause, such as a database.")
+	case len(late) > 0:
+		return linef("%s has not passed its check on %s within -wait-healthy=%v. If it needs longer to start, raise that flag, and repeat.",
+			r.Version, listNames(late), r.WaitHealthy)
+	}
+	return Line{}
 }
 
 // describeServing groups the servers by their versions and states.
@@ -64,7 +82,7 @@ func (r Release) fate() []Line {
 	case len(s.Installed) == 0:
 		return nil
 	}
-	if r.wereAllDown() && len(r.servers(isServing)) == 0 {
+	if r.hasSiteGoneDown() || (r.wereAllDown() && len(r.servers(isServing)) == 0) {
 		return append(r.fateOfRelease(), lines(r.restart())...)
 	}
 	return r.fateOfRelease()
@@ -110,8 +128,8 @@ func (r Release) abandon() Line {
 	return r.afterEmergency().offer(r.describeReturn("To abandon it"), AbandonRollback, r.wanted())
 }
 
-// restart is for a needless rollback or fix while the database is away. An application that cannot
-// start without it stays down until the next catch-up, whose pause grows to minutes.
+// restart is for an install while the database is away. An application that cannot start without
+// the database stays down until the next catch-up, whose pause grows to minutes.
 func (r Release) restart() Line {
 	down := r.servers(isDownAfterInstall)
 	if len(down) == 0 || r.wanted() == "" {
@@ -178,7 +196,12 @@ func (r Release) wayBack() Line {
 	case isCommitted:
 		return r.wayBackFromCommit()
 	case r.hasWantedDied() && fallback != "" && fallback != r.Version:
-		return r.afterEmergency().offer("To roll back to the version before "+wanted, RollBackPastWanted, fallback)
+		text := "To roll back to the version before " + wanted
+		if r.hasSiteGoneDown() {
+			// The wanted version served until the database went away, and may be good.
+			text = "Only if there is no shared cause, roll back to the version before " + wanted
+		}
+		return r.afterEmergency().offer(text, RollBackPastWanted, fallback)
 	case len(s.Installed) > 0 && r.Version != wanted && !r.hasWantedDied():
 		return r.offer(r.describeReturn("To roll back now"), ReturnToWanted, wanted, r.Canaries...)
 	}
@@ -228,8 +251,12 @@ func (r Release) describeRollBack() string {
 
 // offer returns text with the command that releases version, unless that version has just failed.
 func (r Release) offer(text string, purpose Purpose, version string, canaries ...string) Line {
-	if names := r.failedOn(version); len(names) > 0 {
+	switch names := r.failedOn(version); {
+	case len(names) == 0:
+		return linef("%s: %s", text, r.release(purpose, version, canaries...))
+	case r.hasSiteGoneDown():
+		return linef("%s has failed to install on %s. Only if there is no shared cause, release a version that works.", version, listNames(names))
+	default:
 		return linef("%s has failed to install on %s. To go back, release a version that works.", version, listNames(names))
 	}
-	return linef("%s: %s", text, r.release(purpose, version, canaries...))
 }

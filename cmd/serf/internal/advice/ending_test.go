@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/agent/run"
 	"serf/sim/testutil"
@@ -330,5 +331,59 @@ func TestFailedFixInAnOutageSaysHowToStartAgain(t *testing.T) {
 	r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{{Member: "a", Version: "unfinished", State: "down"}}, History: historyOf("v2")}
 	if got := strings.Join(adviceOf(r), "\n"); !strings.Contains(got, "start the wanted version again: serf release -service=http v2\n") {
 		t.Error(got)
+	}
+}
+
+func TestSiteThatGoesDownIsNotBlamedOnTheWantedVersion(t *testing.T) {
+	const (
+		shared  = "No server is known to serve any more, so first look for a shared cause, such as a database."
+		restart = "After a shared cause, such as a database, b may stay down for minutes. When it is over, start the wanted version again: serf release -service=http v2"
+	)
+	servers := []run.ReleaseStatus{
+		{Member: "a", Version: "v3", State: "down"}, {Member: "b", Version: "unfinished", State: "down", FailedVersion: "v2"},
+		{Member: "c", Version: "v2", State: "down"},
+	}
+	for name, c := range map[string]struct {
+		servers int
+		history []run.WantedVersion
+		last    string
+	}{
+		"three servers":      {3, historyOf("v2", "v1"), "Only if there is no shared cause, roll back to the version before v2: serf release -service=http v1"},
+		"no earlier version": {3, historyOf("v2"), "The wanted version is still v2."},
+		"two servers":        {2, historyOf("v2", "v1"), "v2 has failed to install on b. Only if there is no shared cause, release a version that works."},
+	} {
+		r := Release{Service: "http", Version: "v3", WasUp: map[string]bool{"a": true, "b": true, "c": true}}
+		r.Summary = run.ReleaseSummary{ExitStatus: 2, Installed: []string{"a", "b"}}
+		r.Results = []run.Result{{Member: "b", Outcome: run.Unhealthy}}
+		r.Overview = run.ReleaseOverview{Servers: servers[:c.servers], History: c.history, Outlook: map[string]string{"v3": "outlook"}}
+		testutil.WantList(t, name, adviceOf(r), shared, "outlook", restart, c.last)
+	}
+}
+
+func TestSharedCauseNeedsAServerThatHasGoneDown(t *testing.T) {
+	for states, want := range map[string]bool{
+		"down down": true, "down unreachable": true, "down serving": false, "installing installing": false, "installing down": false,
+	} {
+		r := Release{WasUp: map[string]bool{"0": true, "1": false}}
+		for i, state := range strings.Fields(states) {
+			r.Overview.Servers = append(r.Overview.Servers, run.ReleaseStatus{Member: fmt.Sprint(i), State: state})
+		}
+		testutil.Want(t, states, strings.Contains(r.likelyCause().String(), "shared cause"), want)
+	}
+}
+
+func TestOnlyAVersionThatHasNotComeUpMayNeedALongerWait(t *testing.T) {
+	for name, c := range map[string]struct {
+		result run.Result
+		want   string
+	}{
+		"check": {run.Result{Member: "a", Outcome: run.Unhealthy},
+			"v2 has not passed its check on a within -wait-healthy=30s. If it needs longer to start, raise that flag, and repeat."},
+		"script":     {run.Result{Outcome: run.Failed}, ""},
+		"had passed": {run.Result{Outcome: run.Unhealthy, Cause: run.Cause{BrokeLate: true}}, ""},
+		"undo":       {run.Result{Outcome: run.Unhealthy, Cause: run.Cause{FailedUndo: "v1"}}, ""},
+	} {
+		r := Release{Version: "v2", WaitHealthy: 30 * time.Second, Results: []run.Result{c.result}}
+		testutil.Want(t, name, r.likelyCause().String(), c.want)
 	}
 }

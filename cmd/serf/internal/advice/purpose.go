@@ -25,7 +25,7 @@ const (
 	RetryRollback         // whose check has failed
 	RepeatRollback        // whose script has failed
 	FinishEarlierRollback // of another command
-	RestartWanted         // when the outage is over in which a rollback has stopped the servers
+	RestartWanted         // when the outage is over in which an install has stopped servers
 
 	// These follow -stop.
 
@@ -40,7 +40,9 @@ const (
 	PruneBalancer  // that is gone
 	UntagBalancer  // that cannot confirm drains
 	DrainServer    // that fails each install
-	StopInstall    // whose script hangs
+	EndMaintenance // that keeps a release from starting
+	StopInstall    // whose script hangs, after the command has ended
+	StopAwaited    // a hung script for which the command is waiting
 	ListVersions   // of the servers
 	DiagnoseServer // that gets no replies
 	DiagnoseView   // of an agent that may not know all members

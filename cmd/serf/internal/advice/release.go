@@ -2,6 +2,7 @@ package advice
 
 import (
 	"slices"
+	"time"
 
 	"serf/agent/run"
 	"serf/cmd/serf/internal/display"
@@ -40,6 +41,7 @@ type Release struct {
 	Service, Version string
 	Canaries         []string
 	Batch, MinUp     int
+	WaitHealthy      time.Duration
 	DryRun           bool
 	// Flags are the flags of the call that another release of the service needs too.
 	Flags []Flag
@@ -49,6 +51,8 @@ type Release struct {
 	WasUp map[string]bool
 	// Had has the versions of those servers whose own check had found the service up or down.
 	Had map[string]string
+	// Drains has the value of the tag drain_NAME of each alive server that was in maintenance.
+	Drains map[string]string
 	// AbsentBalancers are the members with the tag lists_NAME that had failed or left by then.
 	AbsentBalancers []string
 

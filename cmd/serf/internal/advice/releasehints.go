@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"maps"
 	"slices"
 
 	"serf/agent/config"
@@ -10,7 +11,7 @@ import (
 // Hints returns the hints about the results of a release.
 func (r Release) Hints() []Line {
 	return slices.Concat(
-		NoReplyHints(r.Results), lines(r.unsupported(), r.tooFew()), r.prune(), lines(r.unwritable(), r.unanswered()),
+		NoReplyHints(r.Results), lines(r.unsupported(), r.drained(), r.tooFew()), r.prune(), lines(r.unwritable(), r.unanswered()),
 		r.silentBalancers(), r.balancers(),
 		lines(r.maintenance(), r.hung(), r.nextStep()),
 	)
@@ -24,6 +25,24 @@ func (r Release) unsupported() Line {
 	}
 	return linef("on %s, start this version of serf with release_file and a handler release:%s; see the manual: reference/release.md#the-handler",
 		listNames(names), r.Service)
+}
+
+// drained is for a release that cannot start without a server in maintenance. The drain may have
+// been forgotten, and the other way out, -min-up=0, would cause an outage.
+func (r Release) drained() Line {
+	key := config.ServiceName(r.Service).DrainKey()
+	var drains []string
+	for _, name := range slices.Sorted(maps.Keys(r.Drains)) {
+		isMissingCanary := r.Summary.ExitStatus == exitNotStarted && slices.Contains(r.Canaries, name)
+		if r.Summary.TooFew || isMissingCanary {
+			drains = append(drains, name+" ("+key+"="+r.Drains[name]+")")
+		}
+	}
+	if len(drains) == 0 {
+		return Line{}
+	}
+	undrain := serf(EndMaintenance, "tags").option("-delete").argument(key)
+	return linef("if the maintenance of %s is over, run this there and repeat: %s", listNames(drains), undrain)
 }
 
 func (r Release) tooFew() Line {
@@ -135,6 +154,13 @@ func (r Release) hung() Line {
 		return Line{}
 	}
 	return linef("only if a script hangs, end it: %s", r.stop(StopInstall, names...))
+}
+
+// StalledHint returns the hint for a release that has waited long for scripts on the servers. The
+// operator who rolls back may not see the job that has started such a script. A stop without -node
+// would end the waiting release too.
+func (r Release) StalledHint(servers []string) Line {
+	return linef("only if a script hangs on %s, end it from another terminal: %s", listNames(servers), r.stop(StopAwaited, servers...))
 }
 
 // stop returns the command that stops the given servers, or without any the release.

@@ -38,3 +38,20 @@ func TestDeadBalancerGetsItsPrune(t *testing.T) {
 	r = Release{Summary: run.ReleaseSummary{Committed: true, IsRollback: true}, AbsentBalancers: []string{"lb1"}}
 	testutil.WantList(t, "after a rollback", texts(r.Hints()), "start the agent on lb1 before the next release"+prune+"lb1")
 }
+
+func TestOnlyADrainThatRefusesAReleaseGetsAHint(t *testing.T) {
+	const end = " is over, run this there and repeat: serf tags -delete drain_http"
+	for name, c := range map[string]struct {
+		summary  run.ReleaseSummary
+		canaries []string
+		want     string
+	}{
+		"too few":         {run.ReleaseSummary{ExitStatus: 1, TooFew: true}, nil, "if the maintenance of a (drain_http=disk), b (drain_http=x\\n)" + end},
+		"canary":          {run.ReleaseSummary{ExitStatus: 1}, []string{"a"}, "if the maintenance of a (drain_http=disk)" + end},
+		"another refusal": {run.ReleaseSummary{ExitStatus: 1}, []string{"c"}, ""},
+		"success":         {run.ReleaseSummary{Committed: true}, nil, ""},
+	} {
+		r := Release{Service: "http", Summary: c.summary, Canaries: c.canaries, Drains: map[string]string{"a": "disk", "b": "x\n"}}
+		testutil.Want(t, name, r.drained().String(), c.want)
+	}
+}

@@ -77,6 +77,13 @@ func (r Release) hasWantedDied() bool {
 	return !r.hasWanted("serving") && (r.hasWanted("down") || r.wereAllDown())
 }
 
+// hasSiteGoneDown reports whether no server serves any more, and one that was up at the start of
+// the command is down. Servers take turns, so a version rarely does that without a shared cause.
+func (r Release) hasSiteGoneDown() bool {
+	hasGoneDown := func(s run.ReleaseStatus) bool { return r.WasUp[s.Member] && s.State == "down" }
+	return len(r.servers(isServing)) == 0 && len(r.servers(hasGoneDown)) > 0
+}
+
 // isWantedInDoubt reports whether nothing shows that the wanted version works. If it has died and a
 // fix is cut off, no server has it any more, and a return would replace the fix where that works.
 func (r Release) isWantedInDoubt() bool {
