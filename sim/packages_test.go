@@ -141,7 +141,7 @@ func TestPackagesFollowTheirRules(t *testing.T) {
 	for name, check := range map[string]func(*testing.T, sources) []string{
 		"Listed": unlisted, "Imports": forbiddenImports, "WallClock": usesOfWallClock,
 		"Methods": largeTypes, "Files": largeFolders, "JoinTimeouts": differentJoinTimeouts,
-		"ServiceTags": spelledServiceTags, "PureNames": impureNames,
+		"ServiceTags": spelledServiceTags, "PureNames": impureNames, "ReleaseValues": differentReleaseValues,
 		"Pure": func(t *testing.T, s sources) []string { return impurities(t, s, s.foldersOf(pure)) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -249,6 +249,23 @@ func differentJoinTimeouts(_ *testing.T, s sources) (found []string) {
 	for _, folder := range []string{"sim", "sim/internal/checker", "swim/internal/pushpull"} {
 		if got := constantIn(s.files[folder], name); got != want || got == "" {
 			found = append(found, fmt.Sprintf("%s is %q in %s, but %q in %s", name, got, folder, want, home))
+		}
+	}
+	return found
+}
+
+// differentReleaseValues compares the constants of package advice with their originals, which it
+// cannot import.
+func differentReleaseValues(_ *testing.T, s sources) (found []string) {
+	const folder = "cmd/serf/internal/advice"
+	originals := slices.Concat(s.files["agent/internal/release"], s.files["agent/run/internal/releasecmd"])
+	for name, original := range map[string]string{
+		"exitNotStarted": "ExitNotStarted", "exitFailed": "ExitNotCommitted", "exitIncomplete": "ExitIncomplete",
+		"stateServing": "Serving", "stateDown": "Down", "stateInstalling": "Installing", "stateHeld": "Held",
+		"stateMaintenance": "Maintenance", "stateLeft": "stateLeft", "Unfinished": "Unfinished", "historyMax": "HistoryMax",
+	} {
+		if got, want := constantIn(s.files[folder], name), constantIn(originals, original); got != want || got == "" {
+			found = append(found, fmt.Sprintf("%s is %q in %s, but its original %s is %q", name, got, folder, original, want))
 		}
 	}
 	return found

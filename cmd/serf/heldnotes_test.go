@@ -107,10 +107,14 @@ func TestWarningsOfRunsAndReleasesAreInTheEntries(t *testing.T) {
 			o.Relapsed(run.Result{Member: "a", Outcome: run.OK, Detail: "was down"})
 		}},
 		"left out": {b: "Not selected", after: func(o releaseOutput) { o.finish([]string{"Not selected"}) }},
-		"stop":     {flag: "-stop", after: func(o releaseOutput) { o.note("Stopped the release of v2 by ci") }},
+		"stop": {flag: "-stop", after: func(o releaseOutput) {
+			o.note("Stopped the release of v2 by ci")
+			o.ended(run.ReleaseSummary{Stopped: "v2", HasReacted: true})
+		}},
 		"doubtful stop": {flag: "-stop", b: "the older agents | " + unreacted, after: func(o releaseOutput) {
 			o.note("warning: the older agents")
 			o.note(unreacted)
+			o.ended(run.ReleaseSummary{Stopped: "v2"})
 		}},
 	} {
 		var out, errs bytes.Buffer

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"os"
 	"strings"
 	"testing"
 )
@@ -47,4 +48,21 @@ func TestUpgradedServerLacksItsHistoryUntilTheNextVersion(t *testing.T) {
 	want(t, "after the same version", b.status().LacksHistory, true)
 	b.Learn(b.now, recordOf(3))
 	want(t, "after another", b.status().LacksHistory, false)
+}
+
+// Package advice has its own copy of this rule, and tests that with the same file.
+func TestRollbackIsRecognisedInEachHistory(t *testing.T) {
+	file, err := os.ReadFile("testdata/rollbacks.txt")
+	want(t, "the error", err, nil)
+	for line := range strings.Lines(string(file)) {
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		var history []Wanted
+		for i, word := range strings.Fields(line) {
+			version, isMarked := strings.CutSuffix(word, "*")
+			want(t, word+" in "+line, isRollback(version, history, []*Status{{History: history}}), isMarked)
+			history = MergeHistories(history, []Wanted{{Version: version, Millis: int64(i + 1)}})
+		}
+	}
 }

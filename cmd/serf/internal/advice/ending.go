@@ -41,15 +41,15 @@ func describeServing(servers []run.ReleaseStatus) Line {
 	serving, others := make(map[string][]string), make(map[string][]string)
 	for _, s := range servers {
 		switch s.State {
-		case "left":
+		case stateLeft:
 			// It gets no requests, and has its own entry.
-		case "serving":
+		case stateServing:
 			version := cmp.Or(s.Version, "an unknown version")
-			if version == unfinished {
+			if version == Unfinished {
 				version = "an unfinished install"
 			}
 			serving[version+" on "] = append(serving[version+" on "], s.Member)
-		case "unreachable", "unsupported":
+		case stateUnreachable, stateUnsupported:
 			others["no reply from "] = append(others["no reply from "], s.Member)
 		default:
 			others[s.State+": "] = append(others[s.State+": "], s.Member)

@@ -8,7 +8,9 @@
 //
 // A command in a line is a [Command] with a [Purpose], and becomes text only when the line is
 // printed. TestPrintedCommandsWork in package main runs one of each purpose as printed, in the
-// situation that has printed it. It fails for a purpose without such a case.
+// situation that has printed it. It fails for a purpose without such a case. That test needs the
+// build tag real, so "make test" does not notice a missing case. Contributing has the recipe "Add a
+// printed command".
 package advice
 
 import (

@@ -25,7 +25,7 @@ func Uncommitted(o run.ReleaseOverview) (all []Line) {
 	}
 	for _, version := range slices.Sorted(maps.Keys(o.Outlook)) {
 		mayHaveFailed := func(s run.ReleaseStatus) bool {
-			return s.Version == unfinished || (s.Version == version && s.State == "down")
+			return s.Version == Unfinished || (s.Version == version && s.State == stateDown)
 		}
 		switch {
 		case version == rollback:
@@ -46,13 +46,9 @@ const (
 	ProbablyRolledBack = "probably rolled back"
 )
 
-const (
-	// historyMax is the number of wanted versions that servers remember.
-	historyMax = 10
-	// edgeEntries is the number of the oldest entries of a full history that are no evidence.
-	// If the first v1 of "v1 v2 v1 v2" is lost, the second try of v2 looks like a rollback from v1.
-	edgeEntries = 3
-)
+// edgeEntries is the number of the oldest entries of a full history that are no evidence. If the
+// first v1 of "v1 v2 v1 v2" is lost, the second try of v2 looks like a rollback from v1.
+const edgeEntries = 3
 
 // Mark returns a mark if a rollback has replaced entry i of a history, or the latest entry of its
 // version, and otherwise "". A history begins with the wanted version.
@@ -70,7 +66,8 @@ func Mark(history []run.WantedVersion, i int) string {
 }
 
 // isFollowedByRollback follows the rules of releases: a rollback has a version that was first
-// wanted earlier, and is not the second try of a version that was itself rolled back.
+// wanted earlier, and is not the second try of a version that was itself rolled back. It must agree
+// with isRollback in package release, so the tests of both read the same histories.
 func isFollowedByRollback(history []run.WantedVersion, i int) bool {
 	if i == 0 || (len(history) >= historyMax && i >= len(history)-edgeEntries) {
 		return false
@@ -101,7 +98,7 @@ func firstEntry(history []run.WantedVersion, n int) int {
 // ListHints returns the hints of "serf release -list". A status does not say why a server is
 // unsupported.
 func ListHints(o run.ReleaseOverview) []Line {
-	names := Release{Overview: o}.servers(func(s run.ReleaseStatus) bool { return s.State == "unsupported" })
+	names := Release{Overview: o}.servers(func(s run.ReleaseStatus) bool { return s.State == stateUnsupported })
 	if len(names) == 0 {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,5 +52,22 @@ func TestMarkNeverMovesToAnotherVersion(t *testing.T) {
 			releases = slices.Insert(releases, 0, "v"+strconv.Itoa(n))
 		}
 		testutil.WantList(t, start, slices.Compact(marks), "bad rolled back", "bad probably rolled back")
+	}
+}
+
+// The tests of package release check the same file against the rule that the command follows.
+func TestMarksAgreeWithTheRuleOfRollbacks(t *testing.T) {
+	file, err := os.ReadFile("../../../../agent/internal/release/testdata/rollbacks.txt")
+	testutil.Require(t, err)
+	for line := range strings.Lines(string(file)) {
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		words := strings.Fields(line)
+		slices.Reverse(words)
+		history := historyOf(strings.Fields(strings.ReplaceAll(strings.Join(words, " "), "*", ""))...)
+		for i, word := range words[:len(words)-1] {
+			testutil.Want(t, word+" in "+line, isFollowedByRollback(history, i+1), strings.HasSuffix(word, "*"))
+		}
 	}
 }

@@ -8,13 +8,6 @@ import (
 	"serf/cmd/serf/internal/display"
 )
 
-// The values of run.ReleaseSummary.ExitStatus besides 0.
-const (
-	exitNotStarted = 1
-	exitFailed     = 2
-	exitIncomplete = 3
-)
-
 // Call has what the command line of a run or a release passes on to the next command.
 type Call struct {
 	// Connection has the flags that lead to the same agent, without secrets.

@@ -10,17 +10,17 @@ import (
 
 // This file concludes from the reports of the servers which versions work.
 
-// unfinished is the version of a server whose last script has not succeeded.
-const unfinished = "unfinished"
+func isServing(s run.ReleaseStatus) bool { return s.State == stateServing }
 
-func isServing(s run.ReleaseStatus) bool { return s.State == "serving" }
-
-func canInstall(s run.ReleaseStatus) bool {
-	return !slices.Contains([]string{"left", "unreachable", "unsupported", "maintenance"}, s.State)
+// HasReplied reports whether s comes from the server itself.
+func HasReplied(s run.ReleaseStatus) bool {
+	return s.State != stateLeft && s.State != stateUnreachable && s.State != stateUnsupported
 }
 
+func canInstall(s run.ReleaseStatus) bool { return HasReplied(s) && s.State != stateMaintenance }
+
 func isDownAfterInstall(s run.ReleaseStatus) bool {
-	return s.Version == unfinished && (s.State == "down" || s.State == "held")
+	return s.Version == Unfinished && (s.State == stateDown || s.State == stateHeld)
 }
 
 // servers returns the sorted servers whose reports satisfy is.
@@ -74,13 +74,13 @@ func (r Release) failedOn(version string) []string {
 // hasWantedDied reports whether no server serves the wanted version, and one is down with it or all
 // were down before the release.
 func (r Release) hasWantedDied() bool {
-	return !r.hasWanted("serving") && (r.hasWanted("down") || r.wereAllDown())
+	return !r.hasWanted(stateServing) && (r.hasWanted(stateDown) || r.wereAllDown())
 }
 
 // hasSiteGoneDown reports whether no server serves any more, and one that was up at the start of
 // the command is down. Servers take turns, so a version rarely does that without a shared cause.
 func (r Release) hasSiteGoneDown() bool {
-	hasGoneDown := func(s run.ReleaseStatus) bool { return r.WasUp[s.Member] && s.State == "down" }
+	hasGoneDown := func(s run.ReleaseStatus) bool { return r.WasUp[s.Member] && s.State == stateDown }
 	return len(r.servers(isServing)) == 0 && len(r.servers(hasGoneDown)) > 0
 }
 
@@ -88,7 +88,7 @@ func (r Release) hasSiteGoneDown() bool {
 // fix is cut off, no server has it any more, and a return would replace the fix where that works.
 func (r Release) isWantedInDoubt() bool {
 	wereAllUp := len(r.WasUp) > 0 && r.downBefore() == 0
-	return !r.hasWanted("serving") && !wereAllUp
+	return !r.hasWanted(stateServing) && !wereAllUp
 }
 
 // hasWanted reports whether a server is in the state with the wanted version.

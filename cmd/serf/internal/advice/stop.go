@@ -49,8 +49,8 @@ func (r Release) stays() (all []Line) {
 		isLeftOver = true
 	}
 	isHalfInstalled := func(server run.ReleaseStatus) bool {
-		isIdle := server.State != "installing" && server.State != "maintenance"
-		return server.Version == unfinished && isIdle && !slices.Contains(s.CatchingUp, server.Member)
+		isIdle := server.State != stateInstalling && server.State != stateMaintenance
+		return server.Version == Unfinished && isIdle && !slices.Contains(s.CatchingUp, server.Member)
 	}
 	if names := r.servers(isHalfInstalled); len(names) > 0 {
 		all, isLeftOver = append(all, linef("An unfinished install stays on %s for now.", listNames(names))), true
@@ -64,7 +64,7 @@ func (r Release) stays() (all []Line) {
 func (r Release) waysBackFromStop() []Line {
 	// A stop comes while servers are drained or revert, which says nothing about a version.
 	r.WasUp, r.Had = nil, nil
-	isUnsettled := len(r.servers(func(s run.ReleaseStatus) bool { return s.State == "installing" })) > 0
+	isUnsettled := len(r.servers(func(s run.ReleaseStatus) bool { return s.State == stateInstalling })) > 0
 	wanted, hasDied := r.wanted(), r.hasWantedDied() && !isUnsettled
 	if wanted == "" {
 		return lines(linef("No version is committed, so release the one that the servers should have."))
@@ -96,7 +96,7 @@ const usualFlags = " (add your usual flags, such as -drain)"
 func (r Release) lackingWanted() []string {
 	names := r.servers(func(s run.ReleaseStatus) bool {
 		// A server without a reply has no version. Like one in maintenance, it cannot be a canary.
-		return s.Version != "" && s.Version != r.wanted() && s.State != "maintenance"
+		return s.Version != "" && s.Version != r.wanted() && s.State != stateMaintenance
 	})
 	if len(names) > namesMax {
 		return nil
