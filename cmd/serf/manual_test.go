@@ -2,6 +2,7 @@ package main
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -56,6 +57,7 @@ func TestManualQuotesRealMessages(t *testing.T) {
 func TestEachGuaranteeNamesItsProof(t *testing.T) {
 	tests := readSources(t, true, "agent", "eventbus", "membership", "sim", "swim")
 	simulator := readSources(t, false, "sim")
+	proof := regexp.MustCompile(` <!-- (.*) -->`)
 	_, mixed, _ := strings.Cut(readFile(t, "../../docs/reference/differences.md"), "\n## Mixed clusters\n")
 	mixed, _, _ = strings.Cut(mixed, "\n## ")
 	page := readFile(t, "../../docs/reference/limits.md") + mixed
@@ -68,13 +70,46 @@ func TestEachGuaranteeNamesItsProof(t *testing.T) {
 			t.Errorf("no comment names the proof of %s", promise)
 		}
 	}
-	for _, m := range regexp.MustCompile(` <!-- (.*) -->`).FindAllStringSubmatch(page, -1) {
+	for name, rule := range rulesOfReleases(t) {
+		if !proof.MatchString(rule) {
+			t.Errorf("no comment names the proof of the rule %q", name)
+		}
+		page += rule
+	}
+	for _, m := range proof.FindAllStringSubmatch(page, -1) {
 		for name := range strings.SplitSeq(m[1], ", ") {
 			if !strings.Contains(tests, "func "+name+"(") && !strings.Contains(simulator, `Name() string { return "`+name+`"`) {
 				t.Errorf("%s is neither a test nor an invariant of the simulator", name)
 			}
 		}
 	}
+}
+
+// rulesOfReleases returns the text of each rule on its page, by name.
+func rulesOfReleases(t *testing.T) map[string]string {
+	t.Helper()
+	page := readFile(t, "../../docs/internals/releases.md")
+	rules := make(map[string]string)
+	for _, section := range strings.Split(page, "\n## ")[1:] {
+		name, text, _ := strings.Cut(section, "\n")
+		if name != "Words on this page" && name != "The states of a server" {
+			rules[name] = text
+		}
+	}
+	if len(rules) < 10 {
+		t.Fatalf("%d rules found, want at least 10: this test expects another format of the page", len(rules))
+	}
+	return rules
+}
+
+func TestCommentsCiteEachRuleOfReleases(t *testing.T) {
+	sources := readSources(t, false, "agent/internal/release", "cmd/serf/internal/advice")
+	var cited []string
+	for _, m := range regexp.MustCompile(`// Rule "([^"]*)"`).FindAllStringSubmatch(sources, -1) {
+		cited = append(cited, m[1])
+	}
+	slices.Sort(cited)
+	testutil.WantEqual(t, "the rules that comments cite", slices.Compact(cited), slices.Sorted(maps.Keys(rulesOfReleases(t))))
 }
 
 // readSources returns the Go files below the directories: either the tests, or all others.

@@ -5,6 +5,8 @@ import (
 	"time"
 )
 
+// Rule "A rollback is committed first".
+//
 // While the record names a version that the operator has rejected, each failure would bring that
 // version back. So a rollback is committed at its first good server, and goes on with the others.
 // If the command ends first, they catch up.

@@ -9,6 +9,8 @@ import (
 )
 
 // Stamp orders releases. The zero value is lower than the stamp of any release.
+//
+// Rule "Stamps order releases": see also Server.Learn, Server.begin and Command.yield.
 type Stamp struct {
 	Millis int64    // since 1970, unless an earlier stamp was ahead of the command's clock
 	Digest [32]byte // of the manifest; breaks ties

@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+// Rule "Load balancers confirm drains".
+//
 // A load balancer misses a drain if its agent or its "serf render" is stopped, or if its reload
 // fails. So a server asks each member with the tag lists_NAME, whatever its status: before its turn
 // whether it could confirm a drain, and then whether its program has dropped the server.

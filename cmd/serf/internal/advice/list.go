@@ -65,9 +65,12 @@ func Mark(history []run.WantedVersion, i int) string {
 	return RolledBack
 }
 
-// isFollowedByRollback follows the rules of releases: a rollback has a version that was first
-// wanted earlier, and is not the second try of a version that was itself rolled back. It must agree
-// with isRollback in package release, so the tests of both read the same histories.
+// isFollowedByRollback reports whether the entry after entry i was a rollback. A rollback has a
+// version that was first wanted earlier, and is not the second try of a version that was itself
+// rolled back. This must agree with isRollback in package release, so the tests of both read the
+// same histories.
+//
+// Rule "An earlier version makes a rollback".
 func isFollowedByRollback(history []run.WantedVersion, i int) bool {
 	if i == 0 || (len(history) >= historyMax && i >= len(history)-edgeEntries) {
 		return false
