@@ -81,6 +81,13 @@ type Facts struct {
 	StartWarnings []journal.Line
 	// JoinErr is the error of one address of the last join.
 	JoinErr error
+	// RestartAddr is the address that a new start would advertise. It is valid only if that differs
+	// from the present address, which the agent has chosen itself and members have reached.
+	// KeepAdvertise is then the value of the setting advertise that keeps the present address.
+	RestartAddr   netip.Addr
+	KeepAdvertise string
+	// AdvertiseNetwork is agent.Config.AdvertiseNetwork.
+	AdvertiseNetwork netip.Prefix
 }
 
 // Settings are the values that should be the same on all members.
