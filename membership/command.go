@@ -138,6 +138,22 @@ func (c *Cluster) SetAddr(now time.Time, addr netip.AddrPort) error {
 	return nil
 }
 
+// RetireAddr makes members accept the address of the local member although they still reach it at a
+// former address. They see the member leave and join. The caller must have made sure that former
+// leads to this member: see [swim.Node.RetireAddr].
+//
+// It returns ErrStopped or an error of that method. In these cases nothing has changed.
+func (c *Cluster) RetireAddr(now time.Time, former netip.AddrPort, incarnation uint32) error {
+	if c.env.Stopped() {
+		return ErrStopped
+	}
+	if err := c.node.RetireAddr(now, former, incarnation); err != nil {
+		return err
+	}
+	c.endInput(now)
+	return nil
+}
+
 // SetTags replaces the local member's tags. Done follows when they have been gossiped, or with
 // ErrUpdateTimeout. Equal tags are not gossiped again.
 //

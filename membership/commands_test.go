@@ -34,6 +34,7 @@ func commandsOf(h *host) map[string]func() error {
 		"Broadcast":        func() error { return h.Broadcast(now, nil) },
 		"SendDatagram":     func() error { return h.SendDatagram(now, "n1", nil) },
 		"SetAddr":          func() error { return h.SetAddr(now, newAddr(9)) },
+		"RetireAddr":       func() error { return h.RetireAddr(now, newAddr(9), 1) },
 		"SetKeys":          func() error { return h.SetKeys(now, 2, [][]byte{key(1)}) },
 		"TestReturnPath":   func() error { return h.TestReturnPath(now, eventbus.QueryID{}, "n1") },
 		"Respond":          func() error { return h.Respond(now, eventbus.QueryID{}, nil) },

@@ -28,7 +28,7 @@ func (w *World) hostAt(a netip.AddrPort) int {
 	ip := a.Addr().As4()
 	n := int(ip[1])<<16 | int(ip[2])<<8 | int(ip[3])
 	i, lease := n&(1<<indexBits-1), uint8(n>>indexBits)
-	if ip[0] == 10 && i < len(w.hosts) && lease == w.leases[i] {
+	if ip[0] == 10 && i < len(w.hosts) && (lease == w.leases[i] || w.options.keepsAddrs) {
 		return i
 	}
 	return -1

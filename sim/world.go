@@ -58,7 +58,8 @@ type Options struct {
 	// clusters. It changes how members are numbered, so the same seed gives a different run.
 	Shared bool
 
-	apart bool // with Shared: number members the same way, but share nothing
+	keepsAddrs bool // every address of a host leads to it, not only the present one
+	apart      bool // with Shared: number members the same way, but share nothing
 }
 
 // keys returns the initial keys of a host.

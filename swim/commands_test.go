@@ -156,3 +156,15 @@ func TestAddressOfALeavingMemberStays(t *testing.T) {
 	local, _ := n.Lookup("a")
 	want(t, "status", local.Status, Left)
 }
+
+func TestRetireAddrRejectsWhatCannotWork(t *testing.T) {
+	n := newPair(t, func(*Config) {})
+	local, _ := n.Lookup("self")
+	want(t, "invalid address", errors.Is(n.RetireAddr(epoch, netip.AddrPort{}, 1), ErrAddress), true)
+	want(t, "present address", errors.Is(n.RetireAddr(epoch, local.Info.Addr, 1), ErrAddress), true)
+	want(t, "last incarnation", errors.Is(n.RetireAddr(epoch, bigAddr(9), 1<<32-1), ErrIncarnationJump), true)
+	n.Leave(epoch)
+	want(t, "leaving", errors.Is(n.RetireAddr(epoch, bigAddr(9), 1), ErrLeaving), true)
+	after, _ := n.Lookup("self")
+	want(t, "incarnation", after.Incarnation, local.Incarnation)
+}

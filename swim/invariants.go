@@ -16,6 +16,9 @@ func (n *Node) checkInvariants() {
 	load := n.judge.Load()
 	suspicions := load.Suspicions
 	own, proxied := n.pings.Len()
+	if n.announcer.IsRetiring() {
+		own++
+	}
 	count := n.table.Count
 	_, probing := n.probes.Last()
 	assert(!probing || n.probes.IsBlocked() || n.env.Timers.Armed(TimerProbeEnd),

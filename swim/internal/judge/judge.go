@@ -104,6 +104,11 @@ func (j *Judge) Depart(member, incarnation uint32) {
 	j.dead(member, failureReport{incarnation: incarnation, from: j.env.NameBytes(), local: true})
 }
 
+// IsPlausibleForLocal reports whether a peer can have this incarnation for the local member.
+func (j *Judge) IsPlausibleForLocal(incarnation uint32) bool {
+	return !isIncarnationJump(j.table.Get(j.table.Self()).Incarnation(), incarnation)
+}
+
 // Merge applies the state of one member from a push/pull.
 //
 // After a partition, each side lists the other side as dead. Applying that would fail running

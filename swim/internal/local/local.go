@@ -1,7 +1,8 @@
 // Package local speaks for the member that this node runs.
 //
-// Its state is the former addresses, and the broadcasts whose end is awaited. It changes only the
-// record of the local member, and does not know who has accused it or why.
+// Its state is the former addresses, the retirement of one of them, and the broadcasts whose end is
+// awaited. It changes only the record of the local member, and does not know who has accused it or
+// why.
 package local
 
 import (
@@ -39,8 +40,10 @@ type Announcer struct {
 	metaID   broadcast.ID // broadcast of the last SetMeta; 0: none is pending
 	leaveID  broadcast.ID // broadcast of the local leave; 0: none is pending
 	formKept bool         // KeepForm has changed the address
-	// formerAddrs are the addresses before the last calls of SetAddr, the latest first.
+	// formerAddrs are the addresses that SetAddr has replaced or Retire has got, the latest first.
 	formerAddrs [formerAddrsMax]netip.AddrPort
+	retired     netip.AddrPort // by the last Retire since SetAddr
+	retirement  *retirement    // nil unless one is in progress
 	// updatedUntil is the time until which a further update waits for the next gossip round.
 	updatedUntil int64
 }
@@ -96,8 +99,10 @@ func (an *Announcer) SetAddr(addr netip.AddrPort) {
 	if an.env.Addr().Addr().Is4In6() { // see KeepForm
 		addr = netip.AddrPortFrom(netip.AddrFrom16(addr.Addr().As16()), addr.Port())
 	}
-	copy(an.formerAddrs[1:], an.formerAddrs[:])
-	an.formerAddrs[0] = an.env.Addr()
+	// The node may return to the retired address, or move to one that members do not reach.
+	an.endRetirement()
+	an.retired = netip.AddrPort{}
+	an.noteFormer(an.env.Addr())
 	an.env.SetAddr(addr)
 	an.repeatLocal()
 	self := an.table.State(an.table.Get(an.table.Self()))
@@ -106,6 +111,11 @@ func (an *Announcer) SetAddr(addr netip.AddrPort) {
 	}) {
 		an.send.AddMessage(an.env.Out.PacketTo(an.table.InfoOf(member)), an.send.EncodeAlive(self.Info, self.Incarnation))
 	}
+}
+
+func (an *Announcer) noteFormer(addr netip.AddrPort) {
+	copy(an.formerAddrs[1:], an.formerAddrs[:])
+	an.formerAddrs[0] = addr
 }
 
 // KeepForm announces the local IPv4 address with as many bytes as in known, the address under which
@@ -181,6 +191,9 @@ func (an *Announcer) Refute(incarnation uint32, message wire.MessageType, accuse
 	self := an.table.Self()
 	old := an.table.SetStatus(self, table.Alive, nextIncarnation(max(r.Incarnation(), incarnation)))
 	an.peers.NoteChange(self, old)
+	if message == wire.TypeSuspect {
+		an.extendRetirement(incarnation)
+	}
 	// A member that gets accused may be slow itself, so it gives its own probes more time.
 	an.health.Adjust(1)
 	an.env.Stats.Refutations++

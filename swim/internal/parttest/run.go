@@ -11,6 +11,7 @@ import (
 
 	"serf/broadcast"
 	"serf/swim/internal/effect"
+	"serf/swim/internal/local"
 	"serf/swim/internal/stream"
 	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
@@ -80,7 +81,11 @@ func (p *Parts) Run(d time.Duration) {
 func (p *Parts) fire(kind timer.Kind, key uint32) {
 	switch kind {
 	case timer.Ping:
-		p.Pings.Fire(key)
+		if key == local.RetirementKey {
+			p.Announcer.FireRetirement()
+		} else {
+			p.Pings.Fire(key)
+		}
 	case timer.Proxied:
 		p.Pings.FireProxied(key)
 	case timer.Suspicion:
@@ -180,7 +185,10 @@ func (p *Parts) replyToPacket(to netip.AddrPort, message []byte) {
 func (p *Parts) Ack(from netip.AddrPort, sequence uint32) {
 	if p.Prober != nil && p.Prober.IsOpen(sequence) {
 		p.Prober.OnAck(from, &wire.Ack{Sequence: sequence})
-	} else {
+		return
+	}
+	wasForRetirement := p.Announcer.OnAck(sequence)
+	if !wasForRetirement {
 		p.Pings.OnAck(from, &wire.Ack{Sequence: sequence})
 	}
 }

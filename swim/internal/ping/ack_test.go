@@ -110,3 +110,14 @@ func TestAckOverAStreamIsAsCompleteAsOneInAPacket(t *testing.T) {
 		}
 	}
 }
+
+// The agent has restarted with another port, and its host forwards the old one.
+func TestOwnPingForAClaimantIsNotAcked(t *testing.T) {
+	p := parttest.New(2)
+	p.Pings.Ping("m0", netip.AddrPortFrom(addr(0).Addr(), 2))
+	p.Did()
+	for sequence, want := range map[uint32]string{p.Sequence: "", p.Sequence + 1: "ack to m0"} {
+		p.Pings.OnPing(addr(0), &wire.Ping{Sequence: sequence, Node: []byte("m0"), Source: addr(0), SourceNode: []byte("m0")}, false)
+		testutil.Want(t, "reply", p.Did(), want)
+	}
+}

@@ -118,12 +118,24 @@ func (pg *Pinger) OnPing(from netip.AddrPort, m *wire.Ping, busy bool) (netip.Ad
 		pg.env.Stats.PingsOtherNode++
 		return from, fmt.Errorf("swim: %w (%q)", ErrWrongNode, m.Node)
 	}
+	if pg.isOwnPingForClaimant(m) {
+		// The other address with the local name leads to this node. An ack would make the node give
+		// up its name to itself.
+		return from, nil
+	}
 	pg.env.Stats.PingsAnswered++
 	to, checksum := pg.replyAddr(from, m.Source, m.SourceNode)
 	pg.send.AddBroadcasts(pg.sendAck(to, checksum, &wire.Ack{
 		Sequence: m.Sequence, Payload: pg.ackPayload, Digest: pg.digestFor(m.Digest), Busy: busy,
 	}))
 	return to, nil
+}
+
+// isOwnPingForClaimant reports whether this node has sent m with Ping, for the local name at
+// another address.
+func (pg *Pinger) isOwnPingForClaimant(m *wire.Ping) bool {
+	p := pg.own[m.Sequence]
+	return p != nil && p.pathTest == 0 && p.info.Name == pg.env.Name() && !table.SameAddr(p.info.Addr, pg.env.Addr())
 }
 
 // SetAckPayload sets the payload of acks to direct pings. It keeps b.
