@@ -254,17 +254,22 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 		// The attempt was aborted, or has tested a previous port, check or release.
 		return false
 	}
-	if r, ok := errors.AsType[redirect](failure); ok {
+	r, isRedirect := errors.AsType[redirect](failure)
+	if isRedirect {
 		// A proxy that redirects to HTTPS passes even while the application is down.
 		failure = nil
 		m.warnOfRedirect(s, r)
+	}
+	if failure == nil {
+		s.passedWith = r
 	}
 	wasHeld := s.held
 	if failure != nil && s.status.Up && m.intervalOf(s) < m.interval {
 		s.hurriedAt = time.Now()
 	}
 	changed = s.record(start, failure)
-	if changed {
+	hasNewCause := s.cause.observe(failure)
+	if changed || (hasNewCause && s.status.IsDown()) {
 		m.logStatus(s)
 	}
 	return changed || s.held != wasHeld
@@ -274,9 +279,23 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 func (m *Monitor) warnOfRedirect(s *service, r redirect) {
 	if !s.redirected {
 		s.redirected = true
-		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, which it does not follow; to test the service, use %[1]s=URL",
-			s.check.name, r)
+		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, which it does not follow; "+
+			"to test the service, exempt its path from the redirect, or use %[1]s=URL", s.check.name, r)
 	}
+}
+
+// Redirects returns the target for each service that is up, and whose check has last passed with a
+// redirect. It is for serf doctor.
+func (m forRuns) Redirects() map[string]string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	targets := map[string]string{}
+	for name, s := range m.services {
+		if s.status.Up && s.passedWith != "" {
+			targets[name] = string(s.passedWith)
+		}
+	}
+	return targets
 }
 
 // warnOfIdleDrains logs each tag drain_NAME without a check once. The caller holds mu.
@@ -293,7 +312,7 @@ func (m *Monitor) warnOfIdleDrains() {
 // logStatus logs the current state of s. The caller holds mu.
 func (m *Monitor) logStatus(s *service) {
 	status, level := m.statusOf(s), journal.Info
-	s.drain = status.Drain
+	s.drain, s.cause.logged = status.Drain, causeOf(status.Reason)
 	if status.IsDown() && status.Drain == "" {
 		// A drained service is often stopped on purpose, and gets no warning.
 		level = journal.Warn

@@ -411,7 +411,7 @@ func TestEachChangeIsLoggedOnce(t *testing.T) {
 		f.attempt(hang)
 		want("WARN is down: no result after 1s", "WARN is down: no result after 2s")
 		f.attempt(moved, moved, moved, moved)
-		want("WARN passes with a redirect to /login, which it does not follow; to test the service, use http=URL", "is up")
+		want("WARN passes with a redirect to /login, which it does not follow; to test the service, exempt its path from the redirect, or use http=URL", "is up")
 		testutil.Require(t, f.update(map[string]string{"drain_http": "disk"}))
 		want("is drained: disk (up)")
 		f.attempt(fail, fail, fail, fail)
@@ -563,5 +563,24 @@ func TestResultBeforeStartIsAnnounced(t *testing.T) {
 		m.Start(a)
 		m.during(time.Second)
 		testutil.Want(t, "tags", text(a.View().Local.Tags), "port_a=1 port_b=2")
+	})
+}
+
+func TestRedirectIsKnownWhileItKeepsTheServiceUp(t *testing.T) {
+	moved := func(context.Context) error { return redirect("/login") }
+	withFixture(t, moved, func(f *fixture) {
+		want := func(what, target string) {
+			t.Helper()
+			testutil.Want(t, what, forRuns{f.monitor}.Redirects()["http"], target)
+		}
+		want("at the start", "/login")
+		f.attempt(fail)
+		want("after one failure", "/login")
+		f.attempt(fail, fail)
+		want("while down", "")
+		f.attempt(moved, moved)
+		want("when up again", "/login")
+		f.attempt(pass)
+		want("after the exemption", "")
 	})
 }
