@@ -45,19 +45,23 @@ func parseChecks(texts []string) (checks, error) {
 	return parsed, nil
 }
 
+// isTCP reports whether the check of a service only opens a connection.
+func (c checks) isTCP(service string) bool {
+	tcp, err := check.Parse([]string{service + "=tcp"})
+	return err == nil && c[service] != nil && *c[service] == tcp[0]
+}
+
 // target is a server to check.
 type target struct {
 	service, member string
 	addr            netip.AddrPort
-	isSample        bool // the server is announced, and the attempts only test the check itself
 }
 
 // series is the repeated check of one target.
 type series struct {
 	target
-	stop     context.CancelFunc
-	results  int
-	failures int // in a row
+	stop      context.CancelFunc
+	hasResult bool
 }
 
 // outcome is the result of one attempt.
@@ -71,13 +75,17 @@ type checker struct {
 	checks   checks
 	timing   timing
 	outcomes chan outcome
+	samples  chan sampleResult
 	slots    chan struct{} // holds a value for each attempt in progress
 	running  map[target]*series
 	group    sync.WaitGroup
 }
 
 func newChecker(c checks, t timing) *checker {
-	return &checker{checks: c, timing: t, outcomes: make(chan outcome), slots: make(chan struct{}, attemptsMax)}
+	return &checker{
+		checks: c, timing: t, outcomes: make(chan outcome), samples: make(chan sampleResult),
+		slots: make(chan struct{}, attemptsMax),
+	}
 }
 
 // follow starts to check the new targets immediately, and stops the checks of all other servers.
@@ -100,20 +108,16 @@ func (c *checker) follow(ctx context.Context, targets []target) {
 	c.running = next
 }
 
-// accept counts o, and reports whether its series is still running.
+// accept notes o, and reports whether its series is still running.
 func (c *checker) accept(o outcome) bool {
-	o.results++
-	o.failures++
-	if o.failure == nil {
-		o.failures = 0
-	}
+	o.hasResult = true
 	return c.running[o.target] == o.series
 }
 
 // isSettled reports whether all servers that depend on their checks have a result.
 func (c *checker) isSettled() bool {
 	for _, s := range c.running {
-		if s.results == 0 && !s.isSample {
+		if !s.hasResult {
 			return false
 		}
 	}
@@ -121,17 +125,13 @@ func (c *checker) isSettled() bool {
 }
 
 func (c *checker) repeat(ctx context.Context, s *series) {
-	interval := c.timing.check
-	if s.isSample {
-		interval = c.timing.sample
-	}
 	for ctx.Err() == nil {
 		began := time.Now()
 		failure := c.attempt(ctx, s.target)
 		if ctx.Err() == nil {
 			send(ctx, c.outcomes, outcome{s, failure})
 		}
-		sleep(ctx, interval-time.Since(began))
+		sleep(ctx, c.timing.check-time.Since(began))
 	}
 }
 

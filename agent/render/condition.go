@@ -139,7 +139,8 @@ func (p *publisher) report(ctx context.Context, client *rpc.Client) error {
 func withoutDrains(lists map[string]rpc.RenderedList) map[string]rpc.RenderedList {
 	rest := make(map[string]rpc.RenderedList, len(lists))
 	for name, l := range lists {
-		rest[name] = rpc.RenderedList{Unserved: l.Unserved}
+		l.Drained, l.Kept = nil, nil
+		rest[name] = l
 	}
 	return rest
 }

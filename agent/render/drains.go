@@ -97,7 +97,10 @@ func (k *keeper) listReports() map[string]rpc.RenderedList {
 	reports := map[string]rpc.RenderedList{}
 	for name := range k.checks {
 		if k.layout.mayUse(name) {
-			reports[name] = rpc.RenderedList{Unserved: k.page != nil && k.page.insteadOf(name) != ""}
+			reports[name] = rpc.RenderedList{
+				Unserved:     k.page != nil && k.page.insteadOf(name) != "",
+				CheckFailure: k.log.first(checkSubject(name)),
+			}
 		}
 	}
 	drained, kept := k.drains.update(k.output.delivered, k.page, k.executor.isBusy(), k.reloader.latest.Load())

@@ -110,6 +110,8 @@ func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 		case o := <-k.checker.outcomes:
 			k.record(o)
 			continue // a thousand results share one step
+		case result := <-k.checker.samples:
+			k.recordSample(result)
 		case k.reading = <-k.readings:
 			k.isOutdated = true
 		case e := <-k.executor.results:
@@ -134,18 +136,11 @@ func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 }
 
 func (k *keeper) record(o outcome) {
-	isCurrent := k.checker.accept(o)
-	switch {
-	case !isCurrent:
-		// The check is no longer wanted, so its result is outdated.
-	case !o.isSample:
-		changed := k.state.Services[o.service].Record(time.Now(), o.member, o.addr, o.failure)
-		k.isOutdated = k.isOutdated || changed
-	case o.failures == 1 && o.results > 1:
-		// The check has passed before. The server's agent may be about to announce an outage.
-	default:
-		k.reportSample(o.target, o.failure)
+	if !k.checker.accept(o) {
+		return // the check is no longer wanted, so its result is outdated
 	}
+	changed := k.state.Services[o.service].Record(time.Now(), o.member, o.addr, o.failure)
+	k.isOutdated = k.isOutdated || changed
 }
 
 const previousTemplateStays = "the previous template stays in use"
@@ -192,6 +187,7 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 		k.drains.observe(k.reading.view, k.checks)
 		k.input, k.isOutdated, k.isUnsaved = d.input, false, k.isUnsaved || len(d.changes) > 0
 	}
+	k.checker.startSamples(ctx, now, k.samplers)
 	// Stored servers may have stopped long ago, so the first page waits for their checks.
 	isChecking := !k.hasStarted && !k.checker.isSettled()
 	if !isChecking {

@@ -56,6 +56,7 @@ func TestChecksReplaceALostAgent(t *testing.T) {
 
 func TestChecksBeginWhenProbesGoUnanswered(t *testing.T) {
 	s := newSite(t)
+	s.timing.sample = time.Hour // b must not have its turn just before the probes fail
 	s.start()
 	s.awaitFile("out", "a b c ")
 	s.b.isSick.Store(true)
@@ -68,6 +69,7 @@ func TestChecksBeginWhenProbesGoUnanswered(t *testing.T) {
 
 func TestOnlyTheServerOfASuspectIsChecked(t *testing.T) {
 	s := newSite(t)
+	s.timing.sample = time.Hour // only a has its turn
 	s.start()
 	s.awaitFile("out", "a b c ")
 	s.b.isSick.Store(true)
@@ -121,7 +123,6 @@ func TestWrongCheckIsFoundAtOneServer(t *testing.T) {
 	wantFile(t, s.options.Out, "a b c ")
 	s.a.isSick.Store(false)
 	s.awaitStatus("(http: 3)")
-	testutil.Want(t, "requests to other servers", s.b.requests.Load()+s.c.requests.Load(), 0)
 }
 
 func TestLostPacketsDoNotStartAWrongCheck(t *testing.T) {
@@ -134,7 +135,7 @@ func TestLostPacketsDoNotStartAWrongCheck(t *testing.T) {
 	s.awaitLog("is not listed: drained")
 	before := s.a.requests.Load()
 	testutil.Eventually(t, "more checks", func() bool { return s.a.requests.Load() > before+5 })
-	testutil.Want(t, "requests to b", s.b.requests.Load(), 0)
+	s.wantLog("may be cut off", 0)
 	s.awaitFile("out", "a b ")
 
 	// The score is still above 0 when a cut ends.

@@ -80,8 +80,8 @@ func run(ctx context.Context, o Options, t timing) error {
 		r.log.change(c.key, c.Change, phraseOfRule(c.Listed))
 	}
 	r.accept(r.layout.fill(ctx, d.input))
-	for _, sample := range d.targets {
-		r.reportSample(sample, newChecker(r.checks, t).attempt(ctx, sample))
+	for _, service := range slices.Sorted(maps.Keys(r.checks)) {
+		r.sampleOnce(ctx, newChecker(r.checks, t), service)
 	}
 	if r.err != nil {
 		return r.err
@@ -97,8 +97,8 @@ type renderer struct {
 	state  *state
 	log    *reporter
 
-	hadFile      bool            // -out had a text at the start
-	isCheckWrong map[string]bool // by service: it has failed at the latest sample
+	hadFile  bool                           // -out had a text at the start
+	samplers map[string]*serverlist.Sampler // by service
 
 	page    *page // of the last execution of the template; nil after an error
 	err     error
@@ -121,7 +121,7 @@ func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
 		return nil, err
 	}
 	log := &reporter{w: o.Stderr, remind: t.remind, problems: map[string]*problem{}}
-	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, isCheckWrong: map[string]bool{}, unchecked: map[string]bool{}}
+	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, samplers: newSamplers(c, t), unchecked: map[string]bool{}}
 	r.adopt(l)
 	return r, nil
 }
@@ -158,7 +158,7 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 	for _, name := range slices.Sorted(maps.Keys(r.state.Services)) {
 		l, view := r.state.Services[name], v
 		// With a check that fails anyway, a few lost packets would take out servers that work.
-		view.Unanswered = v.Unanswered && !r.isCheckWrong[name]
+		view.Unanswered = v.Unanswered && !r.samplers[name].IsCheckWrong()
 		result := l.Update(now, view)
 		addChanges(name, result)
 		d.input[name] = list{
@@ -166,14 +166,13 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 			mayBeInFile: r.hadFile && r.state.InFile == nil,
 		}
 		for _, s := range result.Check {
-			d.targets = append(d.targets, target{name, s.Name, s.Addr, false})
+			d.targets = append(d.targets, target{name, s.Name, s.Addr})
 		}
-		// A local server that gets sick during a cut must not make the check count as wrong.
-		if s := result.Sample; s != nil && !view.Unanswered {
-			d.targets = append(d.targets, target{name, s.Name, s.Addr, true})
-		} else {
-			r.log.drop("check " + name)
+		if view.Unanswered {
+			// A local server that gets sick during a cut must not make the check count as wrong.
+			result.Samples = nil
 		}
+		r.followSamples(name, result.Samples, v.Self)
 	}
 	if withMembers {
 		result := r.state.Hosts.Update(now, v)
@@ -249,12 +248,4 @@ func (r *renderer) accept(p *page, err error) {
 		ambiguous = errors.New("the template joins an IPv6 address and its port without brackets; write .HostPort instead of .Address and .Port")
 	}
 	r.log.set("brackets", levelWarn, ambiguous)
-}
-
-// reportSample warns about a wrong check while that does no harm yet.
-func (r *renderer) reportSample(t target, failure error) {
-	r.isCheckWrong[t.service] = failure != nil
-	r.log.set("check "+t.service, levelWarn, wrap(failure,
-		"-check fails for the announced server %s of %q, which would be removed if an agent failed",
-		journal.QuoteUnprintable(t.member), t.service))
 }

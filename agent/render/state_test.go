@@ -26,6 +26,7 @@ func stateReader(t testing.TB) func(content string) (text string, _ error) {
 	testutil.Require(t, err)
 	return func(content string) (string, error) {
 		r := renderer{checks: c, layout: l, state: newState(c, nil), log: &reporter{w: io.Discard, problems: map[string]*problem{}}}
+		r.samplers = newSamplers(c, fastTiming)
 		err := r.state.decode([]byte(content))
 		d := r.decide(time.Date(2026, 1, 1, 1, 0, 0, 0, time.UTC), serverlist.View{}, true)
 		r.accept(l.fill(context.Background(), d.input))
@@ -75,6 +76,7 @@ func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
 	s := newState(c, nil)
 	testutil.Require(t, s.load(dir+"state.json"))
 	r := renderer{checks: c, state: s, log: &reporter{w: io.Discard}}
+	r.samplers = newSamplers(c, fastTiming)
 	input := r.decide(s.Hosts.Known["web3"].Seen, serverlist.View{}, true).input
 	textOf := func(path string) string {
 		l, err := readLayout(t.Context(), path, c, time.Hour)

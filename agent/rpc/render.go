@@ -25,6 +25,9 @@ type RenderedList struct {
 	Drained []string `codec:",omitempty"`
 	// Kept names the members that stay listed in a deploy, because there is no other server.
 	Kept []string `codec:",omitempty"`
+	// CheckFailure names the servers that are announced as working but keep failing -check, with
+	// the reason. It is empty if there are none.
+	CheckFailure string `codec:",omitempty"`
 }
 
 // RenderClient identifies the sender of a report. The values of two connections are equal if they

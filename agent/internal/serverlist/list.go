@@ -69,26 +69,27 @@ func (l *List) Update(now time.Time, v View) Result {
 	} else {
 		l.Last = l.fallback(now)
 	}
-	result.Sample = l.sample(result.Listed, v.Self)
+	result.Samples = l.samples(result.Listed, v.Self)
 	result.Changes = l.changes(append(decisions, ignored...))
 	return result
 }
 
-// sample returns the first announced server of listed, or nil. The local member comes last, because
-// no firewall blocks a check of it. With a blocked check and a few lost packets, the list would
-// shrink to that member without a warning.
-func (l *List) sample(listed []Server, self string) (local *Server) {
+// samples returns the announced servers of listed. The local member comes last, because no firewall
+// blocks a check of it. With a blocked check and a few lost packets, the list would shrink to that
+// member without a warning.
+func (l *List) samples(listed []Server, self string) []Server {
+	var remote, local []Server
 	for _, s := range listed {
 		switch {
 		case l.Unchecked || l.Known[s.Name].doubt != "":
 			// It must not be probed, or it is checked anyway and may really be down.
 		case s.Name == self:
-			local = new(s)
+			local = append(local, s)
 		default:
-			return new(s)
+			remote = append(remote, s)
 		}
 	}
-	return local
+	return append(remote, local...)
 }
 
 // fallback returns the servers to use while the rule lists none. If a faulty check takes all of

@@ -274,7 +274,7 @@ func TestEachChangeIsReportedOnceWithItsReason(t *testing.T) {
 func TestSampleIsOnAnotherHostIfPossible(t *testing.T) {
 	for view, want := range map[string]string{"a b c": "a", "a,self b c": "b", "a b,self c": "a", "a,self b,drained": "a"} {
 		l := &List{Service: "http"}
-		testutil.Want(t, view, l.Update(start, parseView(view)).Sample.Name, want)
+		testutil.Want(t, view, l.Update(start, parseView(view)).Samples[0].Name, want)
 	}
 }
 

@@ -2,9 +2,10 @@
 // "serf render": a pure function of an agent's views, the results of checks, and the time.
 //
 // Start with [List]. Pass each view to [List.Update], check the servers in [Result.Check], and pass
-// the results to [List.Record]. [Hosts] is the simpler rule for members without a service.
+// the results to [List.Record]. [Hosts] is the simpler rule for members without a service. [Sampler]
+// finds a check that fails for servers that work.
 //
-// Both types can be stored as JSON. Their unexported fields are valid only within one process.
+// List and Hosts can be stored as JSON. Their unexported fields are valid only within one process.
 package serverlist
 
 import (
@@ -94,7 +95,7 @@ type Result struct {
 	Awaited []Server
 	// Check are the servers that depend on their checks now, or will if a suspicion is confirmed.
 	Check []Server
-	// Sample is an announced server, or nil. A check that fails there is probably wrong.
-	Sample  *Server
+	// Samples are the announced servers, for a [Sampler].
+	Samples []Server
 	Changes []Change
 }

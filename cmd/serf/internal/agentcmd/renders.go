@@ -23,6 +23,8 @@ const (
 	// renderNameBytesMax limits the names in the lists of a report. It is enough for 5,000 servers
 	// that drain together.
 	renderNameBytesMax = 512 << 10
+	// renderFailureBytesMax limits the text about the servers of one service that fail -check.
+	renderFailureBytesMax = 1024
 	// renderSilenceMax is how long a connected "serf render" may send no report. It sends one each
 	// second, unless its process is frozen.
 	renderSilenceMax = 30 * time.Second
@@ -138,6 +140,14 @@ func limitLists(lists map[string]rpc.RenderedList, t trust) map[string]rpc.Rende
 			kept[service] = rpc.RenderedList{Unserved: l.Unserved, Drained: takeNames(l.Drained), Kept: takeNames(l.Kept)}
 		}
 	}
+	// The warnings come last, so that they never displace a drain.
+	for _, service := range slices.Sorted(maps.Keys(kept)) {
+		l, text := kept[service], lists[service].CheckFailure
+		if text = text[:min(len(text), renderFailureBytesMax)]; text != "" && takeName(text) {
+			l.CheckFailure = strings.Clone(text)
+			kept[service] = l
+		}
+	}
 	return kept
 }
 
@@ -212,9 +222,25 @@ func (f *renderedFiles) unserved() map[string][]string {
 	return byFile
 }
 
+// checkFailures returns the sorted warnings about announced servers that fail -check, by file.
+func (f *renderedFiles) checkFailures() map[string][]string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	byFile := map[string][]string{}
+	for _, r := range f.credible() {
+		for _, l := range r.Lists {
+			if l.CheckFailure != "" && !r.isGone(time.Now()) && !slices.Contains(byFile[r.File], l.CheckFailure) {
+				byFile[r.File] = append(byFile[r.File], l.CheckFailure)
+			}
+		}
+		slices.Sort(byFile[r.File])
+	}
+	return byFile
+}
+
 // checks returns the findings for serf doctor, sorted by file.
 func (f *renderedFiles) checks() (checks []doctor.Check) {
-	byFile, unserved := f.findings(), f.unserved()
+	byFile, unserved, checkFailures := f.findings(), f.unserved(), f.checkFailures()
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
 		checks = append(checks, byFile[file])
 		for _, service := range unserved[file] {
@@ -222,6 +248,14 @@ func (f *renderedFiles) checks() (checks []doctor.Check) {
 				ID: "render", Result: doctor.Warn,
 				Text:   fmt.Sprintf("%s has no server of the service %q, so no request reaches it", journal.QuoteUnprintable(file), service),
 				Remedy: "see the manual: reference/render.md#adding-a-service",
+			})
+		}
+		for _, text := range checkFailures[file] {
+			checks = append(checks, doctor.Check{
+				ID: "render", Result: doctor.Warn,
+				Text: fmt.Sprintf("in %s, %s", journal.QuoteUnprintable(file), journal.QuoteUnprintable(text)),
+				Remedy: "requests possibly fail too: open the server's port for this host, let its service listen on more than " +
+					"the loopback address, or correct -check; see the manual: reference/render.md#testing-the-check",
 			})
 		}
 	}

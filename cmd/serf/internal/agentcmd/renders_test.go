@@ -125,3 +125,30 @@ func TestListsOfAReportAreLimited(t *testing.T) {
 	}
 	testutil.Want(t, "names of a reader", len(limitLists(lists, anyReader)["http"].Drained), 0)
 }
+
+func TestServerThatFailsTheCheckIsAWarning(t *testing.T) {
+	var f renderedFiles
+	connection, disconnect := context.WithCancel(t.Context())
+	report := rpc.RenderReport{File: "/web", Lists: map[string]rpc.RenderedList{"http": {CheckFailure: "fails for\nweb2"}, "api": {}}}
+	testutil.Require(t, f.take(connection, asRoot, report))
+	checks := f.checks()
+	if len(checks) != 2 || checks[0].Result != doctor.OK || checks[1].Result != doctor.Warn || checks[1].Text != `in /web, "fails for\nweb2"` {
+		t.Errorf("got %+v", checks)
+	}
+	disconnect()
+	wantFinding(t, &f, doctor.Warn, "no longer kept current")
+}
+
+func TestCheckFailuresAreLimitedAndDisplaceNoDrain(t *testing.T) {
+	lists := map[string]rpc.RenderedList{"z": {Drained: []string{"web1"}}}
+	for i := range 1000 {
+		lists[fmt.Sprint(i)] = rpc.RenderedList{CheckFailure: strings.Repeat("x", 2*renderFailureBytesMax)}
+	}
+	kept, size := limitLists(lists, operator), 0
+	for _, l := range kept {
+		size += len(l.CheckFailure)
+	}
+	testutil.Want(t, "length of one", len(kept["0"].CheckFailure), renderFailureBytesMax)
+	testutil.Want(t, "all are within the limit", size <= renderNameBytesMax, true)
+	testutil.Want(t, "drains", len(kept["z"].Drained), 1)
+}

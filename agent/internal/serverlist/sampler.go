@@ -1,0 +1,148 @@
+package serverlist
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// failuresToWarn is the number of failures in a row after which a server is reported. After the
+// first, the server's own agent may be about to announce an outage.
+const failuresToWarn = 2
+
+// Sampler tests the check of one service on the servers that are announced as working, one server
+// in each interval. A check that fails there is probably wrong, or blocked by a firewall.
+//
+// Pass each [Result.Samples] to Update, check the servers that Next returns, and pass the results
+// to Record.
+type Sampler struct {
+	Interval time.Duration
+	// FirstOnly limits the attempts to the first server. MySQL blocks a host after many
+	// connections without a login, and a load balancer must not be blocked by all servers.
+	FirstOnly bool
+
+	samples      []*sample // of the last Update, in its order
+	byName       map[string]*sample
+	dueAt        time.Time
+	current      *sample // its attempt is in progress
+	wasRetest    bool    // the last attempt was for a server that had been reported
+	isCheckWrong bool
+}
+
+// sample is a server with its latest results.
+type sample struct {
+	name     string
+	addr     netip.AddrPort
+	isLocal  bool
+	testedAt time.Time // zero if it has not been tested
+	failures int       // in a row, since it entered the list
+	failure  error     // of the latest attempt, even from before it left the list
+}
+
+// SampleFailure is an announced server that keeps failing the check.
+type SampleFailure struct {
+	Name string
+	Err  error
+}
+
+// Update sets the servers to test. They are from the latest update of l, and self is the name of
+// the local member.
+func (s *Sampler) Update(l *List, servers []Server, self string) {
+	if s.FirstOnly {
+		servers = servers[:min(len(servers), 1)]
+	}
+	previous, known := s.samples, s.byName
+	s.samples, s.byName = nil, make(map[string]*sample, len(servers))
+	for _, server := range servers {
+		e := known[server.Name]
+		if e == nil || e.addr != server.Addr {
+			e = &sample{name: server.Name, addr: server.Addr}
+		}
+		e.isLocal = server.Name == self
+		s.samples, s.byName[e.name] = append(s.samples, e), e
+		s.isCheckWrong = s.isCheckWrong || e.failure != nil
+	}
+	for name, e := range known { //order-free: each entry is handled by itself
+		if s.byName[name] == nil && l.Known[name] != nil {
+			// A firewall outlasts a deploy, so the check is wrong again when this server returns.
+			// But the server may also have been down, so it is reported only after new failures.
+			s.byName[name] = &sample{name: name, addr: e.addr, testedAt: e.testedAt, failure: e.failure}
+		}
+	}
+	if s.current != nil && s.byName[s.current.name] != s.current {
+		s.current = nil
+	}
+	hasNewFirst := len(s.samples) > 0 && (len(previous) == 0 || previous[0] != s.samples[0])
+	if hasNewFirst && !s.isCheckWrong {
+		// The earlier results may all be from servers that have gone, so this one must not wait.
+		s.dueAt, s.samples[0].testedAt = time.Time{}, time.Time{}
+	}
+}
+
+// Next returns the server to check now, if an attempt is due.
+func (s *Sampler) Next(now time.Time) (_ Server, isDue bool) {
+	if len(s.samples) == 0 || s.current != nil || now.Before(s.dueAt) {
+		return Server{}, false
+	}
+	e := s.choose()
+	s.current, s.dueAt, s.wasRetest = e, now.Add(s.Interval), e.isReported()
+	e.testedAt = now
+	return Server{Name: e.name, Addr: e.addr}, true
+}
+
+// choose returns the server whose turn it is. A first failure is retested immediately. Servers that
+// have been reported get every second attempt, so that a repair is noticed soon, and a further
+// server that fails is still found.
+func (s *Sampler) choose() *sample {
+	rank := func(e *sample) int {
+		switch {
+		case e.failure != nil && !e.isReported():
+			return 0
+		case e.isReported() != s.wasRetest:
+			return 1
+		}
+		return 2
+	}
+	return slices.MinFunc(s.samples, func(a, b *sample) int {
+		if rank(a) != rank(b) {
+			return rank(a) - rank(b)
+		}
+		return a.testedAt.Compare(b.testedAt)
+	})
+}
+
+func (e *sample) isReported() bool { return e.failures >= failuresToWarn }
+
+// Record notes the result for a server that Next has returned; failure is nil for a pass. It
+// reports whether the result counts. It does not if the server has left the list meanwhile.
+func (s *Sampler) Record(server Server, failure error) bool {
+	e := s.current
+	if e == nil || e.name != server.Name || e.addr != server.Addr {
+		return false
+	}
+	s.current, e.failure = nil, failure
+	e.failures++
+	if failure == nil {
+		e.failures = 0
+	}
+	if failure == nil && e.isLocal && len(s.samples) > 1 {
+		// No firewall blocks the local server, so its pass says nothing about the others.
+		return true
+	}
+	s.isCheckWrong = slices.ContainsFunc(s.samples, func(e *sample) bool { return e.failure != nil })
+	return true
+}
+
+// IsCheckWrong reports whether any server has failed its latest attempt. If that server leaves the
+// list, this stays true until the next result, because the check may fail everywhere.
+func (s *Sampler) IsCheckWrong() bool { return s.isCheckWrong }
+
+// Failures returns the servers that have failed failuresToWarn attempts in a row.
+func (s *Sampler) Failures() (failures []SampleFailure) {
+	for _, e := range s.samples {
+		if e.isReported() {
+			failures = append(failures, SampleFailure{e.name, e.failure})
+		}
+	}
+	return failures
+}

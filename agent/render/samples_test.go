@@ -1,0 +1,66 @@
+package render
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"serf/agent/internal/serverlist"
+	"serf/agent/rpc"
+	"serf/sim/testutil"
+)
+
+func failsFor(name, rest string) rpc.RenderedList {
+	const format = `-check fails for the announced server %s of "http", which would be removed if an agent failed: status 503%s`
+	return rpc.RenderedList{CheckFailure: fmt.Sprintf(format, name, rest)}
+}
+
+func TestEachServerThatFailsTheCheckIsReported(t *testing.T) {
+	s, awaitList := newListedSite(t)
+	s.start()
+	awaitList("http", rpc.RenderedList{})
+	s.c.isSick.Store(true)
+	awaitList("http", failsFor("c", ""))
+	s.b.isSick.Store(true)
+	awaitList("http", failsFor("b", "; it also fails for c"))
+	wantFile(t, s.options.Out, "a b c ")
+	s.b.isSick.Store(false)
+	awaitList("http", failsFor("c", ""))
+	s.c.isDown.Store(true)
+	awaitList("http", rpc.RenderedList{})
+	s.wantLog("resolved: -check", 0)
+
+	s.c.isDown.Store(false)
+	awaitList("http", failsFor("c", ""))
+	s.c.isSick.Store(false)
+	awaitList("http", rpc.RenderedList{})
+	s.awaitLog("resolved: -check")
+}
+
+func TestPassesOfOtherServersDoNotClearAWrongCheck(t *testing.T) {
+	s := newSite(t)
+	s.b.isSick.Store(true)
+	s.start()
+	s.awaitStatus("-check fails for the announced server b")
+	s.score.Store(1)
+	before := s.a.requests.Load()
+	testutil.Eventually(t, "a passes many checks", func() bool { return s.a.requests.Load() > before+10 })
+	s.wantLog("may be cut off", 0)
+	wantFile(t, s.options.Out, "a b c ")
+}
+
+func TestOnlyHTTPChecksAreTestedOnAllServers(t *testing.T) {
+	c, err := parseChecks([]string{"db=tcp", "path=/", "url=https://example.com/", "off=none"})
+	testutil.Require(t, err)
+	for name, s := range newSamplers(c, fastTiming) {
+		testutil.Want(t, name+" is tested on its first server only", s.FirstOnly, name == "db")
+	}
+}
+
+func TestWarningNamesOnlySomeOfManyServers(t *testing.T) {
+	var failures []serverlist.SampleFailure
+	for _, name := range "abcdefg" {
+		failures = append(failures, serverlist.SampleFailure{Name: string(name), Err: errors.New("status 503")})
+	}
+	testutil.Want(t, "warning", checkFailure("http", failures).Error(), failsFor("a", "; it also fails for b, c, d, e and 2 more").CheckFailure)
+}
