@@ -49,7 +49,7 @@ func newKeeper(o Options, t timing, r *renderer, first reading) *keeper {
 		checker: newChecker(r.checks, t), reloader: newReloader(o, t),
 		output:    output{path: o.Out, timing: t, umask: umask()},
 		publisher: newPublisher(cmp.Or(path, o.Out), t), executor: newExecutor(), trial: newExecutor(),
-		readings: make(chan reading), edits: make(chan edit),
+		readings: make(chan reading, 1), edits: make(chan edit),
 	}
 }
 
@@ -178,6 +178,13 @@ func (k *keeper) reportReload(r reloadResult) {
 
 // step does all that is due.
 func (k *keeper) step(ctx context.Context, now time.Time) {
+	select {
+	case k.reading = <-k.readings:
+		// On a slow disk, the last step may have taken longer than a view is valid. Dropping that
+		// view would change the state, and storing the state would outdate the next view, for ever.
+		k.isOutdated = true
+	default:
+	}
 	k.expireReading(now)
 	if k.isOutdated {
 		k.reportAgent()

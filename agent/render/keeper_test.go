@@ -1,8 +1,10 @@
 package render
 
 import (
+	"context"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -200,4 +202,33 @@ func TestPauseIsNotBlamedOnTheAgent(t *testing.T) {
 	k.step(t.Context(), began.Add(time.Hour))
 	s.wantLog("has not responded", 0)
 	s.wantLog("this command was paused or blocked for 1h0m0s", 1)
+}
+
+// The loop has spent an hour on the disk, and the polls have continued meanwhile.
+func TestSlowDiskDoesNotOutdateTheView(t *testing.T) {
+	s := newSite(t)
+	s.timing.viewAge = time.Minute
+	r, err := newRenderer(t.Context(), s.options, s.timing)
+	testutil.Require(t, err)
+	began := time.Now().Add(-time.Hour)
+	k := newKeeper(s.options, s.timing, r, reading{view: serverlist.View{Connection: 1}, at: began})
+	k.statePath = statePath(s.options.Out)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	k.step(ctx, began)
+
+	agent, err := newSource(s.options)
+	testutil.Require(t, err)
+	defer agent.close()
+	var group sync.WaitGroup
+	group.Go(func() { agent.follow(ctx, s.timing, k.readings) })
+	testutil.Eventually(t, "the polls continue", func() bool { return s.polls.Load() > 2 })
+	s.a.isDrained.Store(true)
+	before := s.polls.Load()
+	testutil.Eventually(t, "the polls continue", func() bool { return s.polls.Load() > before+1 })
+	cancel()
+	group.Wait()
+	k.step(ctx, time.Now())
+	s.wantLog("[ERR]", 0)
+	testutil.Want(t, "listed servers", len(k.input["http"].servers), 2)
 }

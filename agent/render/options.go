@@ -113,6 +113,15 @@ func notify(to chan<- struct{}) {
 	}
 }
 
+// replace makes value the content of a channel with room for one, and with no other sender.
+func replace[T any](in chan T, value T) {
+	select {
+	case <-in:
+	default:
+	}
+	in <- value
+}
+
 // send sends value unless ctx ends first.
 func send[T any](ctx context.Context, to chan<- T, value T) {
 	select {

@@ -63,6 +63,7 @@ type site struct {
 	score   atomic.Int32 // health_score
 	suspect atomic.Value // the name of a member
 	hang    sync.Mutex   // the agent does not respond while it is held
+	polls   atomic.Int64
 
 	options Options
 	timing  timing
@@ -116,6 +117,7 @@ func newSite(t *testing.T, changes ...func(*rpc.ServerConfig)) *site {
 func (s *site) Members() (members []*eventbus.Member) {
 	s.hang.Lock()
 	defer s.hang.Unlock()
+	s.polls.Add(1)
 	for _, w := range []*web{&s.c, &s.a, &s.b} {
 		m := w.member
 		m.Tags = map[string]string{"port_http": w.port, "zone": m.Name}

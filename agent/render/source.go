@@ -53,8 +53,9 @@ func newSource(o Options) (*source, error) {
 	return s, nil
 }
 
-// follow polls until ctx ends.
-func (s *source) follow(ctx context.Context, t timing, readings chan<- reading) {
+// follow polls until ctx ends. readings has room for one value, and always gets the latest: the
+// polls must go on while a slow disk blocks their receiver.
+func (s *source) follow(ctx context.Context, t timing, readings chan reading) {
 	var deployAt time.Time
 	for last, interval := time.Now(), t.poll; sleep(ctx, interval-time.Since(last)); {
 		last = time.Now()
@@ -68,7 +69,10 @@ func (s *source) follow(ctx context.Context, t timing, readings chan<- reading) 
 			// A poll of thousands of members takes long, and must not keep the agent busy.
 			interval = min(t.poll, max(t.deployPoll, pollsApart*time.Since(last)))
 		}
-		send(ctx, readings, r)
+		if ctx.Err() != nil {
+			return // the poll was interrupted
+		}
+		replace(readings, r)
 	}
 }
 
