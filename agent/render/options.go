@@ -57,6 +57,7 @@ type timing struct {
 	reloadTimeout          time.Duration
 	childTimeout           time.Duration
 	backoffMin, backoffMax time.Duration // after a failed reload
+	rejectedMax            time.Duration // backoffMax after a load that HAProxy has rejected
 	remind                 time.Duration // between log lines about a lasting problem
 	store                  time.Duration // between writes of a state in which only times change
 }
@@ -68,7 +69,7 @@ var defaultTiming = timing{
 	removal: 2 * time.Second, addition: 10 * time.Second,
 	templateTimeout: 10 * time.Second, hung: 20 * time.Second,
 	reloadTimeout: 30 * time.Second, childTimeout: 10 * time.Second,
-	backoffMin: 2 * time.Second, backoffMax: 10 * time.Second,
+	backoffMin: 2 * time.Second, backoffMax: 10 * time.Second, rejectedMax: 5 * time.Minute,
 	remind: time.Minute, store: 5 * time.Minute,
 }
 

@@ -51,6 +51,13 @@ func (p processes) newSince(old processes) []int {
 	return pids
 }
 
+// hasLoaded reports whether a load has succeeded. found are the new processes in p, and previous
+// those of the look before. A process must be in both, because a new worker may be the one that
+// reads the configuration, and exit if that is invalid.
+func (p processes) hasLoaded(found, previous []int) bool {
+	return !p.isLoading && slices.ContainsFunc(found, func(pid int) bool { return slices.Contains(previous, pid) })
+}
+
 // continues reports whether p is the program that has completed a reload as last, and has not
 // been restarted since.
 func (p processes) continues(last processes) bool {

@@ -48,6 +48,15 @@ func inspect(pid int) (isRunning, isLoading bool) {
 	return s.isRunning(), s.isRunning() && isLoading
 }
 
+// isHAProxy reports whether a process is running, and is HAProxy.
+func isHAProxy(pid int) bool {
+	s := statusOf(pid)
+	return s["Name"] == "haproxy" && s.isRunning()
+}
+
+// isStopped reports whether a signal has stopped a process.
+func isStopped(pid int) bool { return strings.HasPrefix(statusOf(pid)["State"], "T") }
+
 // isUnready reports whether a child is a worker of HAProxy that does not serve. From version 3.1
 // on, the new worker reads the configuration, and exits if that is invalid. Early masters of these
 // versions block no signal meanwhile. A worker catches SIGTTOU once it has bound its ports.

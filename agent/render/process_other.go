@@ -18,6 +18,12 @@ func inspect(pid int) (isRunning, isLoading bool) {
 	return !errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone), false
 }
 
+// isHAProxy returns false: only Linux shows the name of a process.
+func isHAProxy(int) bool { return false }
+
+// isStopped returns false: only Linux shows the state of a process.
+func isStopped(int) bool { return false }
+
 // isUnready returns false: only Linux shows whether a worker is loading.
 func isUnready(int) bool { return false }
 

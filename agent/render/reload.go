@@ -7,7 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -79,20 +79,12 @@ func (r *reloader) isLatest(result reloadResult) bool { return result.request ==
 func (r *reloader) serve(ctx context.Context) {
 	var retry <-chan time.Time
 	var result reloadResult
-	backoff := r.timing.backoffMin
-	for {
-		select {
-		case <-r.requests:
-		case <-retry:
-		case <-ctx.Done():
-			return
-		}
+	backoff := newBackoff(r.timing)
+	for r.awaitAttempt(ctx, result, retry) {
 		latest := r.latest.Load()
 		if result.request != latest {
 			// A load that ends late has read an earlier file, and another such load may follow.
 			r.undecided, r.unconfirmed = nil, nil
-		} else if result.err == nil {
-			continue // the last attempt has already covered this request
 		}
 		result.request = latest
 		result.err = r.reload(ctx)
@@ -100,10 +92,42 @@ func (r *reloader) serve(ctx context.Context) {
 			return
 		}
 		send(ctx, r.results, result)
-		if result.err == nil {
-			retry, backoff = nil, r.timing.backoffMin
-		} else {
-			retry, backoff = time.After(backoff), min(2*backoff, r.timing.backoffMax)
+		retry = nil
+		if delay := backoff.after(result.err); result.err != nil {
+			retry = time.After(delay)
+		}
+	}
+}
+
+// awaitAttempt waits until an attempt is due after the last one, and reports whether ctx is still
+// active.
+func (r *reloader) awaitAttempt(ctx context.Context, last reloadResult, retry <-chan time.Time) bool {
+	var looks <-chan time.Time
+	rejected, isRejected := errors.AsType[*rejectedLoad](last.err)
+	if isRejected {
+		// The delay can be minutes, and the operator reloads HAProxy after the repair.
+		ticker := time.NewTicker(r.timing.poll)
+		defer ticker.Stop()
+		looks = ticker.C
+	}
+	var previous []int
+	for {
+		select {
+		case <-r.requests:
+			if !r.isLatest(last) { // otherwise the last attempt has covered this request
+				return true
+			}
+		case <-looks:
+			p, _ := lookAt(r.pidFile)
+			found := p.newSince(rejected.before)
+			if p.pid == 0 || p.hasLoaded(found, previous) {
+				return true
+			}
+			previous = found
+		case <-retry:
+			return true
+		case <-ctx.Done():
+			return false
 		}
 	}
 }
@@ -142,7 +166,7 @@ func (r *reloader) reload(ctx context.Context) error {
 // renew runs the command, and waits for a new process. If none comes, it stores old in late, so
 // that the next attempt can recognise one that comes later.
 func (r *reloader) renew(ctx context.Context, old processes, late **processes) (processes, error) {
-	if err := r.runCommand(ctx); err != nil {
+	if err := r.load(ctx, old); err != nil {
 		return processes{}, err
 	}
 	next, err := r.awaitNew(ctx, old)
@@ -157,13 +181,23 @@ func (r *reloader) renew(ctx context.Context, old processes, late **processes) (
 func (r *reloader) confirm(ctx context.Context, now processes) error {
 	if len(now.newSince(*r.unconfirmed)) == 0 {
 		// The load is still in progress, or has failed.
-		if err := r.runCommand(ctx); err != nil {
+		if err := r.load(ctx, now); err != nil {
 			return err
 		}
 	}
 	_, err := r.awaitNew(ctx, *r.unconfirmed)
 	if err == nil {
 		r.unconfirmed = nil
+	}
+	return err
+}
+
+// load runs the command for a program that has the processes old.
+func (r *reloader) load(ctx context.Context, old processes) error {
+	err := r.runCommand(ctx)
+	// Without a master process, the command itself is the load, and fails with it.
+	if err != nil && isHAProxy(old.pid) && strings.Contains(err.Error(), "cannot bind socket") {
+		return &rejectedLoad{err, old}
 	}
 	return err
 }
@@ -205,15 +239,14 @@ func (r *reloader) settle(ctx context.Context) (processes, error) {
 	}
 }
 
-// awaitNew waits for a process that old lacks. It must be found twice, because a new worker may be
-// the one that reads the configuration, and exit if that is invalid.
+// awaitNew waits for a process that old lacks.
 func (r *reloader) awaitNew(ctx context.Context, old processes) (processes, error) {
 	deadline := time.Now().Add(r.timing.childTimeout)
 	var previous []int
 	for wasLate := false; ; {
 		p, err := r.settle(ctx)
 		found := p.newSince(old)
-		if !p.isLoading && slices.ContainsFunc(found, func(pid int) bool { return slices.Contains(previous, pid) }) {
+		if p.hasLoaded(found, previous) {
 			return p, nil
 		}
 		// A slow load ends after the deadline, and its process still needs the second look.
@@ -228,7 +261,14 @@ func (r *reloader) awaitNew(ctx context.Context, old processes) (processes, erro
 			return p, fmt.Errorf("-pid-file: %w", err)
 		case p.isLoading:
 			return p, fmt.Errorf("the process in %s is still loading after %v", r.pidFile, r.timing.reloadTimeout)
+		case isStopped(p.pid):
+			// It has not tried to load, so neither its log nor its configuration has the cause.
+			return p, fmt.Errorf("the process in %s is stopped, as by SIGSTOP", r.pidFile)
 		}
-		return p, fmt.Errorf("the process in %s has no new child after %v; see the log of that program", r.pidFile, r.timing.childTimeout)
+		err = fmt.Errorf("the process in %s has no new child after %v; see the log of that program", r.pidFile, r.timing.childTimeout)
+		if isHAProxy(p.pid) {
+			err = &rejectedLoad{err, old}
+		}
+		return p, err
 	}
 }

@@ -2,6 +2,7 @@ package render
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/real/process"
 	"serf/sim/testutil"
 )
 
@@ -255,4 +257,45 @@ func TestWorkerThatStillLoadsIsNotAReload(t *testing.T) {
 	testutil.WriteFile(t, s.path("valid"), "")
 	r.timing.childTimeout = time.Hour
 	testutil.Require(t, r.reload(t.Context()))
+}
+
+// serveReloads runs a reloader until the test ends.
+func (s *site) serveReloads() *reloader {
+	r := newReloader(s.options, s.timing)
+	var group sync.WaitGroup
+	group.Go(func() { r.serve(s.t.Context()) })
+	s.t.Cleanup(group.Wait)
+	return r
+}
+
+func TestNewListsDoNotResetTheDelayOfRejectedLoads(t *testing.T) {
+	s := newSite(t)
+	testutil.Require(t, os.Symlink("/bin/cat", s.path("haproxy")))
+	cmd := exec.Command(s.path("haproxy"))
+	cmd.Args = []string{"cat"}
+	_, err := cmd.StdinPipe()
+	testutil.Require(t, err)
+	program, err := process.Start(cmd)
+	testutil.Require(t, err)
+	t.Cleanup(program.Kill)
+	s.options.PIDFile = s.path("pid")
+	testutil.WriteFile(t, s.options.PIDFile, fmt.Sprint(program.PID()))
+	s.setReload("echo cannot bind socket; false")
+	s.timing.rejectedMax = time.Hour
+	r := s.serveReloads()
+	for range 20 {
+		r.request()
+		for result := <-r.results; !r.isLatest(result); result = <-r.results {
+			wantError(t, result.err, "a port that is taken") // of a repeat before the request
+		}
+	}
+	select {
+	case <-r.results:
+		t.Error("the load was repeated after a short delay")
+	case <-time.After(20 * moment):
+	}
+
+	// A reload command may be able to start a program that has exited.
+	program.Kill()
+	testutil.Want(t, "error", fmt.Sprint((<-r.results).err), "exit status 1: cannot bind socket")
 }

@@ -2,8 +2,8 @@
 // "serf render": a pure function of an agent's views, the results of checks, and the time.
 //
 // Start with [List]. Pass each view to [List.Update], check the servers in [Result.Check], and pass
-// the results to [List.Record]. [Hosts] is the simpler rule for members without a service. [Sampler]
-// finds a check that fails for servers that work.
+// the results to [List.Record]. [Hosts] is the simpler rule for members without a service.
+// [Sampler] finds a check that fails for servers that work.
 //
 // List and Hosts can be stored as JSON. Their unexported fields are valid only within one process.
 package serverlist

@@ -1,0 +1,40 @@
+package render
+
+import (
+	"errors"
+	"time"
+)
+
+// rejectedLoad is the error of a load of HAProxy that has started no new process. Repeating it can
+// harm the site: if HAProxy cannot bind a port, its old process closes all ports for 2 s.
+type rejectedLoad struct {
+	cause  error
+	before processes // HAProxy before the load
+}
+
+func (r *rejectedLoad) Error() string {
+	return r.cause.Error() + "; a likely cause is a port that is taken, so attempts become rarer; reload HAProxy after the repair"
+}
+
+// backoff has the delays after failed reloads. Only a success resets them. Otherwise each drain
+// would begin another series of quick attempts.
+type backoff struct {
+	timing          timing
+	rejected, other time.Duration // the next delay after a rejectedLoad, and after another failure
+}
+
+func newBackoff(t timing) *backoff { return &backoff{t, t.backoffMin, t.backoffMin} }
+
+// after takes the result of an attempt, and returns the delay until the next, or 0 for a success.
+func (b *backoff) after(err error) (delay time.Duration) {
+	_, isRejected := errors.AsType[*rejectedLoad](err)
+	switch {
+	case err == nil:
+		*b = *newBackoff(b.timing)
+	case isRejected:
+		delay, b.rejected = b.rejected, min(2*b.rejected, b.timing.rejectedMax)
+	default:
+		delay, b.other = b.other, min(2*b.other, b.timing.backoffMax)
+	}
+	return delay
+}

@@ -1,0 +1,94 @@
+//go:build real
+
+package render
+
+import (
+	"errors"
+	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+// takePort adds a port to the configuration of a running program, and returns the listener that
+// has this port.
+func (b *balancer) takePort() net.Listener {
+	taken, err := net.Listen("tcp", process.LoopbackSubnet(b.t)+".2:0")
+	testutil.Require(b.t, err)
+	b.t.Cleanup(func() { taken.Close() })
+	content, err := os.ReadFile(b.options.Out)
+	testutil.Require(b.t, err)
+	text := string(content) + "frontend stats\n  bind " + taken.Addr().String() + "\n"
+	if b.template == nginxTemplate {
+		text = strings.Replace(string(content), "server {", "server { listen "+taken.Addr().String()+";", 1)
+	}
+	testutil.WriteFile(b.t, b.options.Out, text)
+	return taken
+}
+
+func TestRejectedLoadWaitsForAListOrTheOperator(t *testing.T) {
+	for _, name := range []string{"HAProxy as in its unit", "HAProxy without a master"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBalancer(t, programs[name])
+			taken := b.takePort()
+			b.setReload("printf x >>runs; " + b.reload)
+			b.timing.childTimeout, b.timing.backoffMin = 100*moment, time.Hour
+			r := b.serveReloads()
+			for _, runs := range []string{"x", "xx"} {
+				r.request()
+				wantError(t, (<-r.results).err, "a likely cause is a port that is taken")
+				wantFile(t, b.path("runs"), runs)
+			}
+
+			taken.Close()
+			operator := exec.Command("sh", "-c", b.reload+" >>log 2>&1")
+			operator.Dir = b.path("")
+			testutil.Require(t, operator.Run())
+			testutil.Eventually(t, "a reload succeeds", func() bool {
+				select {
+				case result := <-r.results:
+					return result.err == nil
+				default:
+					return false
+				}
+			})
+		})
+	}
+}
+
+func TestTakenPortOfNginxIsAnOrdinaryFailure(t *testing.T) {
+	t.Parallel()
+	b := newBalancer(t, programs["nginx"])
+	b.takePort()
+	b.timing.childTimeout = 100 * moment
+	err := newReloader(b.options, b.timing).reload(t.Context())
+	wantError(t, err, "has no new child")
+	_, isRejected := errors.AsType[*rejectedLoad](err)
+	testutil.Want(t, "attempts become rarer", isRejected, false)
+}
+
+func TestStoppedProgramIsNotBlamedForItsConfiguration(t *testing.T) {
+	for _, name := range []string{"HAProxy", "nginx"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBalancer(t, programs[name])
+			b.timing.childTimeout = 100 * moment
+			b.start()
+			b.awaitLastList()
+			master, err := lookAt(b.options.PIDFile)
+			testutil.Require(t, err)
+			testutil.Require(t, syscall.Kill(master.pid, syscall.SIGSTOP))
+			b.a.isDrained.Store(true)
+			b.awaitStatus("is stopped, as by SIGSTOP")
+			testutil.Require(t, syscall.Kill(master.pid, syscall.SIGCONT))
+			b.awaitLastList()
+		})
+	}
+}
