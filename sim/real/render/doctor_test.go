@@ -36,7 +36,6 @@ func awaitDoctor(t *testing.T, a *process.Agent, text string, isWanted bool) {
 		if r.Status != 0 || strings.Contains(strings.Join(strings.Fields(r.Stdout), " "), text) != isWanted {
 			return fmt.Errorf("got status %d and\n%s", r.Status, r.Stdout)
 		}
-		t.Log(r.Stdout)
 		return nil
 	})
 }
