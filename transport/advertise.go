@@ -86,6 +86,7 @@ func choose(unspecified netip.Addr, candidates []candidate) (netip.Addr, error) 
 	if len(list) == 0 {
 		return netip.Addr{}, errNone
 	}
+	// agent/internal/hostaddr has the same order for the addresses of one interface.
 	best := slices.MinFunc(list, func(a, b candidate) int {
 		return cmp.Or(
 			before(!a.onLoopback, !b.onLoopback),
@@ -114,10 +115,20 @@ func before(a, b bool) int {
 	}
 }
 
+// addrTable holds the addresses of this host.
+type addrTable struct {
+	addrs     map[int][]net.Addr      // by the index of their interface
+	lifetimes map[netip.Addr]lifetime // of those that are not permanent
+}
+
 // interfaceAddrs returns the addresses of all interfaces that are up, in the order of the system,
 // without loopback and link-local addresses.
 func interfaceAddrs() ([]candidate, error) {
 	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
+	table, err := readAddrTable(interfaces)
 	if err != nil {
 		return nil, err
 	}
@@ -127,19 +138,14 @@ func interfaceAddrs() ([]candidate, error) {
 		if ifi.Flags&net.FlagUp == 0 {
 			continue
 		}
-		addrs, err := ifi.Addrs()
-		if err != nil {
-			continue // the interface was removed
-		}
-		if ifi.Flags&net.FlagLoopback == 0 {
+		if addrs := table.addrs[ifi.Index]; ifi.Flags&net.FlagLoopback == 0 {
 			list = append(list, candidatesOf(ifi.Name, addrs, outbound)...)
 		} else {
 			list = append(list, loopbackCandidates(ifi.Name, addrs, outbound)...)
 		}
 	}
-	found := lifetimes()
 	for i := range list {
-		list[i].lifetime = found[list[i].addr]
+		list[i].lifetime = table.lifetimes[list[i].addr]
 	}
 	return list, nil
 }
@@ -170,10 +176,15 @@ func candidatesOf(iface string, addrs []net.Addr, outbound []netip.Addr) []candi
 // loopbackCandidates is candidatesOf for a loopback interface.
 func loopbackCandidates(iface string, addrs []net.Addr, outbound []netip.Addr) []candidate {
 	var list []candidate
+	isRouted := make(map[int]bool) // by address family, so that each routing table is read once
 	for _, c := range candidatesOf(iface, addrs, nil) {
+		family := c.addr.BitLen()
+		if _, isKnown := isRouted[family]; !isKnown {
+			isRouted[family] = hasRoute(c.addr, outbound)
+		}
 		// While DHCP is down, a server behind a load balancer has only the shared address, and no
 		// route. Its start must fail and be repeated, or the agent would keep that address.
-		if hasRoute(c.addr, outbound) {
+		if isRouted[family] {
 			c.onLoopback, c.defaultRoute = true, slices.Contains(outbound, c.addr)
 			list = append(list, c)
 		}
