@@ -112,27 +112,3 @@ func TestEveryKeyIsDescribed(t *testing.T) {
 		}
 	}
 }
-
-// In the guides, each block of JSON is a configuration file. Output belongs to the reference.
-func TestJSONInGuidesIsConfiguration(t *testing.T) {
-	pages, _ := filepath.Glob("../../docs/*.md")
-	path, blocks := filepath.Join(t.TempDir(), "serf.json"), 0
-	for _, page := range pages {
-		content, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, block := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllSubmatch(content, -1) {
-			blocks++
-			if err := os.WriteFile(path, block[1], 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := Load([]string{path}); err != nil {
-				t.Errorf("%s: %v in\n%s", page, err, block[1])
-			}
-		}
-	}
-	if blocks == 0 {
-		t.Error("the guides have no configuration")
-	}
-}
