@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"serf/agent/internal/hostaddr"
 	"serf/transport"
 )
 
@@ -28,21 +29,44 @@ func namesHost(addr netip.AddrPort) bool {
 	return addr.IsValid() && !addr.Addr().Unmap().IsUnspecified()
 }
 
-// advertisedAddr returns the address to announce. configured is that of the Config.
-func advertisedAddr(configured, bound netip.AddrPort) (netip.AddrPort, error) {
-	if !configured.IsValid() {
-		addr, err := transport.AdvertiseAddr(bound)
-		if err != nil {
-			return addr, err
-		}
-		return chosenForm(bound, addr), nil
+// checkNetwork returns the errors of c.AdvertiseNetwork that do not depend on the host.
+func (c Config) checkNetwork() error {
+	network, addr := c.AdvertiseNetwork, c.Cluster.Swim.Advertise
+	switch {
+	case network == netip.Prefix{}:
+		return nil
+	case !network.IsValid():
+		return errors.New(`agent: invalid Config.AdvertiseNetwork: want a value such as netip.MustParsePrefix("10.0.0.0/24")`)
+	case namesHost(addr) && !network.Contains(addr.Addr().Unmap()):
+		return fmt.Errorf("agent: Config.Cluster.Swim.Advertise %v is not in Config.AdvertiseNetwork %v: set only one of them",
+			addr, network)
 	}
-	ip := configured.Addr()
-	if !namesHost(configured) {
+	if err := hostaddr.CheckNetwork(network); err != nil {
+		return fmt.Errorf("agent: invalid Config.AdvertiseNetwork: %w", err)
+	}
+	return nil
+}
+
+// advertisedAddr returns the address to announce. configured and network are those of the Config.
+func advertisedAddr(configured netip.AddrPort, network netip.Prefix, bound netip.AddrPort) (netip.AddrPort, error) {
+	port := cmp.Or(configured.Port(), bound.Port())
+	var chosen netip.AddrPort
+	var err error
+	switch {
+	case namesHost(configured):
+		return netip.AddrPortFrom(configured.Addr(), port), nil
+	case network.IsValid():
+		chosen, err = hostaddr.Choose(bound, network)
+	case configured.IsValid():
 		// A program advertises what it binds. Members that send to 0.0.0.0 reach their own host.
-		ip = chosenForm(bound, anyHostAddr(bound)).Addr()
+		chosen = anyHostAddr(bound)
+	default:
+		chosen, err = transport.AdvertiseAddr(bound)
 	}
-	return netip.AddrPortFrom(ip, cmp.Or(configured.Port(), bound.Port())), nil
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	return netip.AddrPortFrom(chosenForm(bound, chosen).Addr(), port), nil
 }
 
 // anyHostAddr is like transport.AdvertiseAddr, but cannot fail. Members of one host can reach each
@@ -70,6 +94,10 @@ func chosenForm(bound, addr netip.AddrPort) netip.AddrPort {
 // withAddressRemedy adds the fields to set if err says that the host has no address to advertise.
 func withAddressRemedy(err error) error {
 	switch {
+	case errors.Is(err, hostaddr.ErrNoMatch):
+		return fmt.Errorf("%w: correct Config.AdvertiseNetwork, or start the agent when the network is up", err)
+	case errors.Is(err, hostaddr.ErrAmbiguous):
+		return fmt.Errorf("%w: set Config.AdvertiseNetwork to a smaller network, or Config.Cluster.Swim.Advertise to one address", err)
 	case errors.Is(err, transport.ErrNoAdvertise):
 		return fmt.Errorf("%w: set Config.Cluster.Swim.Advertise, or Config.Bind to 127.0.0.1 for a cluster on one host", err)
 	case errors.Is(err, transport.ErrNoAdvertiseIPv6):

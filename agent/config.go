@@ -28,7 +28,8 @@ type Config struct {
 	//	Swim.Advertise netip.AddrPort    // where others reach this member; default: Bind
 	//
 	// 0.0.0.0 and :: are never announced. In Swim.Advertise, they stand for the address of Bind, or
-	// one that Start chooses among those of the host. Port 0 stands for the bound port.
+	// one that Start chooses among those of the host. So does a port without an IP address, such as
+	// ":8401". Port 0 stands for the bound port.
 	//
 	// Start sets Encrypted, Keys, ApplicationState, ReportProbes and Swim.Meta. Swim.PacketBytesMax
 	// includes the overhead of encryption and other wrappers. Swim.StreamTimeout also applies to
@@ -38,6 +39,17 @@ type Config struct {
 	// without an IP address, as net.ResolveTCPAddr returns for ":8401", means all interfaces. Bind
 	// is ignored if Transport is set.
 	Bind netip.AddrPort
+	// AdvertiseNetwork is the network in which the members reach each other, such as 10.0.0.0/24.
+	// The agent announces the address that this host has in it, and follows changes of that address
+	// inside the network. Set it if hosts have several interfaces: otherwise Start may choose the
+	// address of a bridge for containers. Addresses on a loopback interface, and those with /32 or
+	// /128, count only if no other address matches.
+	//
+	// Start fails if several interfaces have different addresses in the network, or if Bind or
+	// Cluster.Swim.Advertise names an address outside it. Start does not wait if the host has no
+	// address in the network yet: its error is then transport.ErrNoAdvertise, for errors.Is.
+	// Default: Start chooses among all addresses of the host.
+	AdvertiseNetwork netip.Prefix
 	// Envelope configures labels, compression and encryption. Members ignore those with another
 	// Label, which keeps clusters apart: see [Agent.SetLabel]. A ReplayWindow of 0 means
 	// about 100,000 packets here.
@@ -174,7 +186,7 @@ func (c Config) Validate() error {
 		// Start chooses the address, so a missing one is not an error.
 		swim.Advertise = netip.AddrPortFrom(netip.IPv4Unspecified(), DefaultPort)
 	}
-	return errors.Join(c.Envelope.Validate(), c.Cluster.Validate())
+	return errors.Join(c.checkNetwork(), c.Envelope.Validate(), c.Cluster.Validate())
 }
 
 func (c Config) hasDefaults() bool {
@@ -213,6 +225,9 @@ func (c Config) CheckFiles() error {
 // withDefaults returns c with the defaults that do not depend on the bound address.
 func (c Config) withDefaults() Config {
 	c.Bind = bindAddr(c.Bind)
+	if c.AdvertiseNetwork.IsValid() {
+		c.AdvertiseNetwork = c.AdvertiseNetwork.Masked()
+	}
 	if c.StreamsMax == 0 {
 		c.StreamsMax = transport.StreamsMax
 	}
@@ -238,7 +253,7 @@ func (c Config) warnMistakes(bound, advertised netip.AddrPort) {
 		c.Log.Printf(journal.Warn, "agent", "new members cannot join through this agent, because Config.StreamsMax is negative; "+
 			"set it to 0 for the default")
 	}
-	isChosen := bound.Addr().IsUnspecified() && !namesHost(c.Cluster.Swim.Advertise)
+	isChosen := bound.Addr().IsUnspecified() && !namesHost(c.Cluster.Swim.Advertise) && !c.AdvertiseNetwork.IsValid()
 	if isChosen && advertised.Addr().IsLoopback() {
 		c.Log.Printf(journal.Warn, "agent", "other hosts cannot reach this agent at %v, but this host has no other address; "+
 			"start the agent when the network is up", advertised)
@@ -248,16 +263,15 @@ func (c Config) warnMistakes(bound, advertised netip.AddrPort) {
 		c.Log.Printf(journal.Warn, "agent", "messages are not encrypted, because Config.Keyring has no key; "+
 			"set it with NewKeyring or ReadKeyringFile")
 	}
-	if addr := c.Cluster.Swim.Advertise; !addr.IsValid() && addr.Port() != 0 && addr.Port() != c.Bind.Port() {
-		c.Log.Printf(journal.Warn, "agent", "ignored the advertised port %d, because it has no IP address; "+
-			"set Config.Cluster.Swim.Advertise to 0.0.0.0:%[1]d", addr.Port())
-	}
 }
 
 // withAddress returns c with the values that depend on the bound address and the keys.
 func (c Config) withAddress(bound netip.AddrPort) (Config, error) {
+	if err := c.checkNetwork(); err != nil {
+		return c, err
+	}
 	swim := &c.Cluster.Swim
-	addr, err := advertisedAddr(swim.Advertise, bound)
+	addr, err := advertisedAddr(swim.Advertise, c.AdvertiseNetwork, bound)
 	if err != nil {
 		return c, err
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"serf/agent"
+	"serf/transport"
 	"serf/transport/sockerr"
 )
 
@@ -102,7 +103,16 @@ func wrapStartError(err error, bind netip.AddrPort) error {
 	if _, ok := errors.AsType[*agent.SetupError](err); ok {
 		return prefixed("Failed to setup the Serf agent: ", err)
 	}
-	return prefixed("Failed to start the Serf agent: Error creating Serf: ", bindError(err, bind))
+	return prefixed("Failed to start the Serf agent: Error creating Serf: ", bindError(addressError(err), bind))
+}
+
+// addressError removes the remedy from an error about the address to advertise. That remedy names
+// fields of agent.Config, which the command line does not have.
+func addressError(err error) error {
+	if cause := errors.Unwrap(err); cause == transport.ErrNoAdvertise || cause == transport.ErrNoAdvertiseIPv6 {
+		return cause
+	}
+	return err
 }
 
 // bindError rewords a failure to bind like HashiCorp Serf. It returns other errors unchanged.

@@ -1,0 +1,150 @@
+package hostaddr
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"serf/transport"
+)
+
+// Errors of InNetwork, for use with errors.Is. Their texts do not contain "; ", which separates the
+// problem from the remedy in warnings.
+var (
+	ErrNoMatch   = errors.New("this host has no address in the network")
+	ErrAmbiguous = errors.New("several interfaces have an address in the network")
+)
+
+// noMatchError is ErrNoMatch with its details.
+type noMatchError struct{ text string }
+
+func (e noMatchError) Error() string { return e.text }
+
+// Is also accepts transport.ErrNoAdvertise, by which programs know that a later start may succeed.
+func (noMatchError) Is(target error) bool {
+	return target == ErrNoMatch || target == transport.ErrNoAdvertise
+}
+
+// CheckNetwork returns an error if no host can announce an address in network.
+func CheckNetwork(network netip.Prefix) error {
+	switch ip := network.Masked().Addr(); {
+	case ip.Is4In6():
+		return fmt.Errorf("the network %v has IPv4 addresses in the form of IPv6: want a form such as 10.0.0.0/24", network)
+	case ip.IsMulticast():
+		return fmt.Errorf("the network %v has only multicast addresses", network)
+	case ip.Is6() && ip.IsLinkLocalUnicast():
+		return fmt.Errorf("the network %v has only link-local addresses, which members cannot use", network)
+	}
+	return nil
+}
+
+// CheckBound returns an error if an agent that listens only on bound is outside of network.
+func CheckBound(bound netip.Addr, network netip.Prefix) error {
+	if bound = bound.Unmap(); bound.IsUnspecified() || network.Contains(bound.WithZone("")) {
+		return nil
+	}
+	return fmt.Errorf("the agent listens only on %v, which is not in the network %v", bound, network)
+}
+
+// Choose returns the address in network that an agent announces if it is bound to bound. It reads
+// the addresses of the host once, and only if the agent listens on all of them.
+func Choose(bound netip.AddrPort, network netip.Prefix) (netip.AddrPort, error) {
+	if err := CheckBound(bound.Addr(), network); err != nil {
+		return netip.AddrPort{}, err
+	}
+	if ip := bound.Addr().Unmap(); !ip.IsUnspecified() {
+		return netip.AddrPortFrom(ip, bound.Port()), nil
+	}
+	list, err := Read()
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	match, err := list.InNetwork(network)
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	return netip.AddrPortFrom(match.IP(), bound.Port()), nil
+}
+
+// InNetwork returns the address that the host has in network, on an interface that is up. Floating
+// addresses count only if no other one matches. The error is ErrNoMatch, or ErrAmbiguous if the
+// best addresses of two interfaces differ.
+func (l List) InNetwork(network netip.Prefix) (Addr, error) {
+	matches := l.without(func(a Addr) bool { return !a.isUp() || !isCandidate(a.IP(), network) })
+	if len(matches) == 0 {
+		return Addr{}, noMatchError{fmt.Sprintf("%v %v (it has %s)", ErrNoMatch, network, l.overview())}
+	}
+	if fixed := matches.without(Addr.IsFloating); len(fixed) > 0 {
+		matches = fixed
+	}
+	best := matches.bestOfEachInterface()
+	// A router can have the same address on several interfaces, which leaves nothing to decide.
+	if slices.ContainsFunc(best, func(a Addr) bool { return a.IP() != best[0].IP() }) {
+		return Addr{}, fmt.Errorf("%w %v: %s", ErrAmbiguous, network, best.describe())
+	}
+	return best[0], nil
+}
+
+// isCandidate reports whether network stands for ip. A network as large as 0.0.0.0/0 does not stand
+// for 127.0.0.1, or the start would not wait for a late DHCP lease.
+func isCandidate(ip netip.Addr, network netip.Prefix) bool {
+	first := network.Masked().Addr()
+	return network.Contains(ip) && ip.IsLoopback() == first.IsLoopback() &&
+		ip.IsLinkLocalUnicast() == first.IsLinkLocalUnicast()
+}
+
+// bestOfEachInterface returns one address for each interface, in the order of the best first.
+func (l List) bestOfEachInterface() List {
+	sorted := slices.SortedStableFunc(slices.Values(l), compare)
+	seen := make(map[int]bool)
+	return slices.DeleteFunc(sorted, func(a Addr) bool {
+		isRepeated := seen[a.Interface.Index]
+		seen[a.Interface.Index] = true
+		return isRepeated
+	})
+}
+
+// compare orders the addresses of one interface and family as transport.AdvertiseAddr does, so that
+// naming the network of an agent's address does not change that address.
+func compare(a, b Addr) int {
+	rank := func(isPreferred bool) int {
+		if isPreferred {
+			return 0
+		}
+		return 1
+	}
+	return cmp.Or(
+		rank(a.IsSource)-rank(b.IsSource),
+		rank(transport.IsPrivate(a.IP()))-rank(transport.IsPrivate(b.IP())),
+		cmp.Compare(a.Lifetime, b.Lifetime),
+		cmp.Compare(a.Prefix.Bits(), b.Prefix.Bits()),
+	)
+}
+
+// describedMax is the number of addresses that a message names. A Kubernetes node has thousands.
+const describedMax = 16
+
+// overview describes the addresses that other hosts could use. Floating addresses come last,
+// because they are the ones that can be too many.
+func (l List) overview() string {
+	usable := l.without(func(a Addr) bool { return !a.IP().IsGlobalUnicast() })
+	if len(usable) == 0 {
+		return "no address that other hosts can reach"
+	}
+	floating := usable.without(func(a Addr) bool { return !a.IsFloating() })
+	return slices.Concat(usable.without(Addr.IsFloating), floating).describe()
+}
+
+func (l List) describe() string {
+	var texts []string
+	for _, a := range l[:min(len(l), describedMax)] {
+		texts = append(texts, a.String())
+	}
+	if more := len(l) - len(texts); more > 0 {
+		texts = append(texts, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(texts, ", ")
+}
