@@ -133,6 +133,7 @@ func (c *Cluster) SetAddr(now time.Time, addr netip.AddrPort) error {
 	c.cfg.Swim.Advertise = addr
 	c.env.SetAddr(c.cfg.source())
 	c.queries.OnAddrChange()
+	c.queries.NoteOwnAddr(addr)
 	c.node.ExpeditePushPulls(query.UnresolvedPushPulls)
 	c.endInput(now)
 	return nil
@@ -150,6 +151,7 @@ func (c *Cluster) RetireAddr(now time.Time, former netip.AddrPort, incarnation u
 	if err := c.node.RetireAddr(now, former, incarnation); err != nil {
 		return err
 	}
+	c.queries.NoteOwnAddr(former)
 	c.endInput(now)
 	return nil
 }

@@ -41,7 +41,7 @@ var addrChanges = map[string]func(*testing.T, *World) netip.AddrPort{
 type disagreement struct {
 	*World
 	t      *testing.T
-	addr   netip.AddrPort // the new one
+	addr   netip.AddrPort             // the new one
 	events map[eventbus.EventType]int // about the mover
 }
 
@@ -157,4 +157,16 @@ func TestRetirementCoversRecordsWithOtherIncarnations(t *testing.T) {
 	if retired < 10 {
 		t.Errorf("only %d clusters needed a retirement", retired)
 	}
+}
+
+// A restarted agent starts a vote about its name, which it loses to its own previous address.
+func TestMemberKeepsItsNameIfItReturnsDuringTheVote(t *testing.T) {
+	d := newDisagreement(t, 4, 5, 0, addrChanges["restart"])
+	h := &d.hosts[mover]
+	h.lease--
+	d.addr = h.addr()
+	must(t, h.command(func(c *membership.Cluster, now time.Time) error { return c.SetAddr(now, d.addr) }))
+	d.wantAgreement()
+	testutil.Want(t, "votes", h.cluster.Stats().ConflictVotes, 1)
+	testutil.Want(t, "leaves of the mover", d.events[eventbus.MemberLeave], 0)
 }

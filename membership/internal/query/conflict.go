@@ -47,6 +47,7 @@ type nameConflict struct {
 	claimant   netip.AddrPort // the other address with the local name
 	voteWanted bool           // start a vote at the end of this input
 	running    bool
+	isVoid     bool  // the claimant of the running vote has turned out to be the local member
 	votes      votes // of the last vote
 	nextVoteAt int64
 	nameLost   bool
@@ -159,6 +160,10 @@ func (qs *Service) onConflictQuery(now time.Time, e *eventbus.Event) {
 // predecessor, and exit.
 func (qs *Service) onVoteResult(now time.Time, v *votes) {
 	n := &qs.conflict
+	if n.isVoid {
+		n.running, n.isVoid = false, false
+		return
+	}
 	n.votes = *v
 	at := qs.env.At(now)
 	// If the peers keep voting for a claimant that never acks, they can reach it, and only this
@@ -170,6 +175,23 @@ func (qs *Service) onVoteResult(now time.Time, v *votes) {
 		return
 	}
 	qs.endNameConflict(now, v.lost(), netip.AddrPort{})
+}
+
+// NoteOwnAddr ends the conflict with a claimant at addr, because that address leads to the local
+// member.
+//
+// Suppose that a restarted agent takes the address at which the members list it, while they vote
+// for that address. It would lose the vote, ack the ping for the claimant itself, and exit.
+func (qs *Service) NoteOwnAddr(addr netip.AddrPort) {
+	n := &qs.conflict
+	if !swim.SameAddr(addr, n.claimant) {
+		return
+	}
+	if n.pingUntil != env.Never {
+		n.pingUntil, n.running = env.Never, false // the votes have been counted
+		qs.env.MarkChanged()
+	}
+	n.isVoid, n.silentClaimant = n.running, netip.AddrPort{}
 }
 
 // isSilent reports whether the present claimant has recently won a vote without responding.
