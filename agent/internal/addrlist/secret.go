@@ -3,9 +3,12 @@ package addrlist
 import (
 	"errors"
 	"io/fs"
+	"iter"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // secretWords are the parts of names by which settings and flags announce a secret.
@@ -63,20 +66,38 @@ func hideSecrets(text string) string {
 // findSecret returns where the name and the value of the first setting or flag begin that is named
 // as a secret. Both are -1 if there is none.
 func findSecret(text string) (name, value int) {
-	start := 0
-	for end, c := range text {
-		if !strings.ContainsRune("="+spaces, c) {
-			continue
-		}
-		word := strings.ToLower(strings.Trim(text[start:end], quotes))
-		takesValue := c == '=' || strings.HasPrefix(word, "-")
-		if takesValue && containsAny(word, secretWords) {
+	for start, end := range names(text) {
+		if containsAny(strings.ToLower(text[start:end]), secretWords) {
 			return start, end + 1
 		}
-		start = end + 1
 	}
 	return -1, -1
 }
+
+// names yields where each name of a setting or flag in text begins and ends.
+func names(text string) iter.Seq2[int, int] {
+	return func(yield func(start, end int) bool) {
+		start := 0
+		for end, c := range withEqualSigns(text) {
+			if !strings.ContainsRune("="+spaces, c) {
+				continue
+			}
+			takesValue := c == '=' || strings.HasPrefix(strings.Trim(text[start:end], quotes), "-")
+			if takesValue && !yield(start, end) {
+				return
+			}
+			start = end + 1
+		}
+	}
+}
+
+// withEqualSigns replaces the colon of flags in the style of Windows, such as /password:X. It keeps
+// the colon of a volume for a container, such as /secrets:/run/secrets.
+func withEqualSigns(text string) string { return flagWithColon().ReplaceAllString(text, "$1=$2") }
+
+var flagWithColon = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`((?:^|[\s"'])[/-][\w-]+):([^/])`)
+})
 
 func containsAny(text string, words []string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })

@@ -33,11 +33,11 @@ func RedactExceptPaths(addr string) string {
 // hasNoSecret reports whether arguments consist of the paths of secrets and of plain words. A
 // secret need not have a telling name, as in "postgres://user:X@db", so all else counts as one.
 func hasNoSecret(arguments string) bool {
-	if passwordInURL().MatchString(arguments) {
+	if passwordInURL().MatchString(arguments) || namesSecret(arguments) {
 		return false
 	}
 	// The separators of a URL's query are included.
-	words := strings.FieldsFunc(arguments, func(c rune) bool { return strings.ContainsRune("=?&"+spaces+quotes, c) })
+	words := strings.FieldsFunc(withEqualSigns(arguments), func(c rune) bool { return strings.ContainsRune("=?&"+spaces+quotes, c) })
 	for i := 0; i < len(words); i++ {
 		switch {
 		case !maySignalSecret(words[i]) && isPlain(words[i]):
@@ -51,14 +51,34 @@ func hasNoSecret(arguments string) bool {
 	return true
 }
 
+// namesSecret reports whether a setting or flag in arguments is named as a secret, and not as its
+// path. Such a name may itself look like a path, as in "https://host/api/token=X".
+func namesSecret(arguments string) bool {
+	for start, end := range names(arguments) {
+		name := strings.Trim(arguments[start:end], quotes)
+		if strings.HasSuffix(arguments[:start], "=") {
+			// In the query of a URL, the name follows the value of the previous setting.
+			name = name[strings.LastIndexByte(name, '&')+1:]
+		}
+		lastPart := name[strings.LastIndexAny(name, "/?&")+1:]
+		isSuspicious := containsAny(strings.ToLower(name), secretWords) || maySignalSecret(lastPart)
+		if isSuspicious && !announcesPath(name) {
+			return true
+		}
+	}
+	return false
+}
+
 var passwordInURL = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`:\S*@`) })
 
 // maySignalSecret reports whether word may be the name of a secret.
 func maySignalSecret(word string) bool {
 	isFlag := func(flag string) bool { return strings.HasPrefix(word, flag) }
 	name := strings.ToLower(word)
+	// A word whose only slash is its first character may be a flag of Windows, such as /password.
+	isPath := strings.LastIndex(name, "/") > 0
 	// Lists for clouds select their hosts with tag_key.
-	isHarmless := strings.Contains(name, "/") || name == "tag_key" || name == "--tag-key"
+	isHarmless := isPath || name == "tag_key" || name == "--tag-key"
 	hasWord := containsAny(name, secretWords) || containsAny(name, doubtfulWords)
 	return slices.ContainsFunc(doubtfulFlags, isFlag) || (hasWord && !isHarmless)
 }

@@ -55,3 +55,34 @@ func TestCommandWithASecretIsRedactedAsInTheLog(t *testing.T) {
 		testutil.Want(t, addr+" is truncated", strings.HasSuffix(got, "..."), true)
 	}
 }
+
+func TestSecretWhoseNameHasASlashIsRedacted(t *testing.T) {
+	named := []string{
+		"/password=swordfish", "/Password:swordfish", `"/password"=swordfish`, `"/password:swordfish"`,
+		"-Password:swordfish", "/token=ab12-swordfish", "https://h/api/token=swordfish",
+		"https://h/api/token?value=swordfish", "-Dapp/secret=swordfish", "--app/secret swordfish",
+	}
+	for _, argument := range named {
+		addr := "exec:list.exe " + argument + " web"
+		testutil.Want(t, addr, RedactExceptPaths(addr), Redact(addr))
+		testutil.Want(t, addr+" shows the secret", strings.Contains(Redact(addr), "swordfish"), false)
+	}
+	doubtful := []string{"/password swordfish", "/pwd=swordfish", "/pass:swordfish", "https://h/api/key=swordfish"}
+	for _, argument := range append(named, doubtful...) {
+		addr := "exec:list.exe /token-file=token.txt " + argument
+		testutil.Want(t, addr, RedactExceptPaths(addr), "exec:list.exe /token-file=...")
+	}
+}
+
+func TestPathWhoseNameHasASlashIsKept(t *testing.T) {
+	for _, addr := range []string{
+		`exec:list.exe /token-file=C:\serf\token /region=eu`,
+		`exec:list.exe /TokenFile:C:\serf\token /region:eu`,
+		"exec:list --token-file /token --region eu",
+		"exec:docker run -v /secrets:/run/secrets list",
+		"exec:curl https://example.com/?token_file=/etc/token&tag_key=role",
+		"exec:list --token-file /etc/token https://auth.example.com/hosts?role=web",
+	} {
+		testutil.Want(t, addr, RedactExceptPaths(addr), addr)
+	}
+}
