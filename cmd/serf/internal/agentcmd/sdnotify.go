@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -16,6 +18,9 @@ const (
 	notifyTimeout = 100 * time.Millisecond
 	// notifyAttempts is the number of writes that share notifyTimeout.
 	notifyAttempts = 4
+	// resendInterval is the time between two attempts to send messages that the service manager has
+	// not taken.
+	resendInterval = 100 * time.Millisecond
 	// notifyPathMax is the maximum length of a Unix socket address in bytes.
 	notifyPathMax = 107
 	// statusBytesMax limits status texts: systemd ignores messages above 4096 bytes.
@@ -31,6 +36,11 @@ const (
 type notifier struct {
 	conn     *net.UnixConn
 	watchdog time.Duration // 0: disabled
+
+	mu sync.Mutex // guards unsent, and the write deadline of conn
+	// unsent has the messages that the service manager has not taken yet, the oldest first. It has
+	// at most one message of each kind. While it is not empty, a goroutine runs resend.
+	unsent []string
 }
 
 // newNotifier connects to the service manager named in the environment. It returns nil if there is
@@ -120,18 +130,56 @@ func statusLine(text string) string {
 	return text
 }
 
-// send sends a message. Errors are ignored, because the agent works without a service manager.
+// send sends a message. If the queue of the service manager is full, as it can be during a boot,
+// the message is sent again in the background. Without READY=1, systemd would stop a healthy agent
+// at the timeout of its start.
 func (n *notifier) send(text string) {
 	if n == nil {
 		return
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	// A message must not overtake an unsent one: READY=1 ends the reload that RELOADING=1 begins.
+	if len(n.unsent) == 0 {
+		if n.write(text) {
+			return
+		}
+		go n.resend()
+	}
+	isOutdated := func(earlier string) bool { return messageKind(earlier) == messageKind(text) }
+	n.unsent = append(slices.DeleteFunc(n.unsent, isOutdated), text)
+}
+
+// messageKind returns the first variable of a message, such as READY.
+func messageKind(text string) string {
+	kind, _, _ := strings.Cut(text, "=")
+	return kind
+}
+
+// resend sends the unsent messages, and returns when none is left or the notifier is closed.
+func (n *notifier) resend() {
+	for isDone := false; !isDone; {
+		time.Sleep(resendInterval)
+		n.mu.Lock()
+		for len(n.unsent) > 0 && n.write(n.unsent[0]) {
+			n.unsent = n.unsent[1:]
+		}
+		isDone = len(n.unsent) == 0
+		n.mu.Unlock()
+	}
+}
+
+// write writes a message, and returns false if the queue of the service manager stays full. It
+// ignores other errors, because the agent works without a service manager.
+func (n *notifier) write(text string) (isDone bool) {
 	// On a busy host, the deadline can pass before the write begins.
 	for range notifyAttempts {
 		_ = n.conn.SetWriteDeadline(time.Now().Add(notifyTimeout / notifyAttempts))
 		if _, err := n.conn.Write([]byte(text)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			return
+			return true
 		}
 	}
+	return false
 }
 
 // sendWatchdog sends a watchdog message twice per timeout until ctx ends, as long as responds

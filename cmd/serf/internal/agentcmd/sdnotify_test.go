@@ -107,3 +107,58 @@ func TestWatchdogTimeoutIsLimited(t *testing.T) {
 		}
 	}
 }
+
+// fullManager returns a notifier whose service manager has a full queue.
+func fullManager(t *testing.T) (n *notifier, manager *net.UnixConn) {
+	path := filepath.Join(t.TempDir(), "notify")
+	manager = listenManager(t, path)
+	n, err := newNotifier(func(name string) string { return map[string]string{"NOTIFY_SOCKET": path}[name] })
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.close)
+	for n.write("FILLER=1") {
+	}
+	return n, manager
+}
+
+func TestMessagesThatWereNotTakenAreSentAgain(t *testing.T) {
+	n, manager := fullManager(t)
+	n.ready("started")
+	for range 3 {
+		n.reloading()
+		n.ready("reloaded")
+		n.status("later")
+	}
+	n.stopping("leaving", time.Second)
+
+	_ = manager.SetReadDeadline(time.Now().Add(time.Minute))
+	b := make([]byte, 200)
+	for _, want := range []string{"RELOADING=1\n", "READY=1\nSTATUS=reloaded", "STATUS=later", "STOPPING=1\n", "EXTEND_"} {
+		got := "FILLER=1"
+		for got == "FILLER=1" {
+			length, err := manager.Read(b)
+			if err != nil {
+				t.Fatalf("want %q: %v", want, err)
+			}
+			got = string(b[:length])
+		}
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestClosedNotifierStopsResending(t *testing.T) {
+	n, _ := fullManager(t)
+	n.ready("started")
+	n.close()
+	for deadline, left := time.Now().Add(time.Minute), 1; left > 0; time.Sleep(resendInterval) {
+		if time.Now().After(deadline) {
+			t.Fatal("the message is still being sent")
+		}
+		n.mu.Lock()
+		left = len(n.unsent)
+		n.mu.Unlock()
+	}
+}
