@@ -26,7 +26,7 @@ type Flag struct {
 
 // Flags returns the flags of all keys that have one.
 func Flags() []Flag {
-	var flags []Flag
+	flags := make([]Flag, 0, len(keys))
 	for _, k := range keys {
 		if k.flag != "" {
 			flags = append(flags, Flag{k.flag, k.flagType(), k.value, k.help})

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"serf/agent/journal"
 )
@@ -47,15 +48,20 @@ func substituteFor(name string) string {
 }
 
 var (
-	undefinedFunction = regexp.MustCompile(`function "(\w+)" not defined$`)
-	tagsField         = regexp.MustCompile(`\.(Tags|ServiceTags|Meta|ServiceMeta|NodeMeta)\b`)
+	undefinedFunction = lazyRegexp(`function "(\w+)" not defined$`)
+	tagsField         = lazyRegexp(`\.(Tags|ServiceTags|Meta|ServiceMeta|NodeMeta)\b`)
 )
+
+// lazyRegexp compiles expr at its first use, so that the start of other commands is not slowed.
+func lazyRegexp(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
 
 // explainSyntax adds advice to an error of the parser.
 func explainSyntax(err error, text string) error {
-	if match := undefinedFunction.FindStringSubmatch(err.Error()); match != nil {
+	if match := undefinedFunction().FindStringSubmatch(err.Error()); match != nil {
 		// Functions such as contains and regexMatch usually search the tags of Consul.
-		advice := cmp.Or(substituteFor(match[1]), substituteFor(tagsField.FindString(text)))
+		advice := cmp.Or(substituteFor(match[1]), substituteFor(tagsField().FindString(text)))
 		return fmt.Errorf("%w: want service, services, members, env, replaceAll or a function of Go's text/template%s", err, advice)
 	}
 	if strings.ContainsRune(text, noBreakSpace) {

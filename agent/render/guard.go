@@ -3,7 +3,6 @@ package render
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"text/template"
@@ -119,13 +118,13 @@ func (g *guard) build(estimate int64, f func() string) string {
 }
 
 // wideVerb matches the width or precision of a verb if it can be above 999.
-var wideVerb = regexp.MustCompile(`%[^a-zA-Z%]*?(\d{4,}|\*)`)
+var wideVerb = lazyRegexp(`%[^a-zA-Z%]*?(\d{4,}|\*)`)
 
 func (g *guard) printf(format string, args ...any) string {
 	const widthMax = 1_000_000 // of package fmt
 	_, largest := sizesOf(args)
 	estimate := int64(strings.Count(format, "%")) * largest
-	for _, match := range wideVerb.FindAllStringSubmatch(format, heldBytesMax/1000) {
+	for _, match := range wideVerb().FindAllStringSubmatch(format, heldBytesMax/1000) {
 		width, err := strconv.ParseInt(match[1], 10, 32)
 		if err != nil {
 			width = widthMax

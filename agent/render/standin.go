@@ -13,7 +13,7 @@ const standIn = "224.0.0.0:1"
 
 // These patterns apply to the text of nginx without its comments.
 var (
-	comment = regexp.MustCompile(`(?m)(?:^|[\s;{}])(#.*)`)
+	comment = lazyRegexp(`(?m)(?:^|[\s;{}])(#.*)`)
 	// upstream matches a block, and has its directives as a group. An argument may contain ${name}.
 	upstream = regexp.MustCompile(`\bupstream\s+[^\s;{}]+\s*\{((?:[^{}]|\$\{\w+\})*)\}`)
 )
@@ -23,7 +23,7 @@ var (
 // takes no request from a server there. text is the result of the template source.
 func fillUpstreams(text []byte, source string) []byte {
 	code := bytes.Clone(text)
-	for _, at := range comment.FindAllSubmatchIndex(text, -1) {
+	for _, at := range comment().FindAllSubmatchIndex(text, -1) {
 		copy(code[at[2]:], bytes.Repeat([]byte(" "), at[3]-at[2]))
 	}
 	var filled []byte

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"slices"
+
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/config"
@@ -58,10 +60,13 @@ func agentFlag(f config.Flag) cli.Flag {
 
 // runAgent runs an agent, or checks or prints its configuration. paths are the configuration files.
 func (p *program) runAgent(c *cli.Context, paths []string) error {
-	line := examineAgentLine(p.args)
+	line := examineAgentLine(c.Command.Flags, p.args)
+	// For each flag that is not given, c.IsSet would run a regular expression on the names of all
+	// flags. That would take a quarter of the processor time of a start.
+	given := c.LocalFlagNames()
 	a := agentcmd.Command{
 		ConfigPaths: paths,
-		Flag:        func(name string) (any, bool) { return c.Value(name), c.IsSet(name) },
+		Flag:        func(name string) (any, bool) { return c.Value(name), slices.Contains(given, name) },
 		Ignored:     line.warnings,
 		Stdout:      p.stdout,
 		Stderr:      p.stderr,

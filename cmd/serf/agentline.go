@@ -22,9 +22,9 @@ type agentLine struct {
 	flags []cli.Flag
 }
 
-// examineAgentLine reads args, which the flag parser has accepted, in the same way.
-func examineAgentLine(args []string) agentLine {
-	l := agentLine{flags: agentFlags(new(textList))}
+// examineAgentLine reads args in the same way as the parser of flags, which has accepted them.
+func examineAgentLine(flags []cli.Flag, args []string) agentLine {
+	l := agentLine{flags: flags}
 	values := make(map[string]string)
 	lastBool := "" // the previous argument, if it is a boolean flag without a value
 	for len(args) > 0 {

@@ -281,3 +281,11 @@ func BenchmarkMembers(b *testing.B) {
 		})
 	}
 }
+
+func TestCommandTableHasTheNamesOfItsCommands(t *testing.T) {
+	for name := range commandTable() {
+		if got := new(program).command(name).Name; got != name {
+			t.Errorf("the entry %q builds the command %q", name, got)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -53,7 +54,7 @@ func (p *program) dispatch(ctx context.Context, args []string) int {
 		p.printVersion()
 		return 0
 	}
-	command := find(p.commands(), name)
+	command := p.command(name)
 	help := wantsHelp(args) && !(startsScripts(name) && namesHandler(command, rest))
 	switch {
 	case help && (command != nil || name == ""):
@@ -141,32 +142,49 @@ func find(commands []*cli.Command, name string) *cli.Command {
 	return nil
 }
 
-// commands returns all subcommands, sorted by name.
-func (p *program) commands() []*cli.Command {
-	return []*cli.Command{
-		p.agentCommand(),
-		p.completionCommand(),
-		p.doctorCommand(),
-		p.eventCommand(),
-		p.forceLeaveCommand(),
-		p.infoCommand(),
-		p.joinCommand(),
-		p.keygenCommand(),
-		p.keysCommand(),
-		p.leaveCommand(),
-		p.manCommand(),
-		p.membersCommand(),
-		p.monitorCommand(),
-		p.queryCommand(),
-		p.reachabilityCommand(),
-		p.releaseCommand(),
-		p.renderCommand(),
-		p.rttCommand(),
-		p.runCommand(),
-		p.tagsCommand(),
-		p.versionCommand(),
-		p.watchCommand(),
+// commandTable returns the function that builds each subcommand. A call of the program builds only
+// the one that it runs, because the flags of all would take 5 % of the time of "serf members".
+func commandTable() map[string]func(*program) *cli.Command {
+	return map[string]func(*program) *cli.Command{
+		"agent":        (*program).agentCommand,
+		"completion":   (*program).completionCommand,
+		"doctor":       (*program).doctorCommand,
+		"event":        (*program).eventCommand,
+		"force-leave":  (*program).forceLeaveCommand,
+		"info":         (*program).infoCommand,
+		"join":         (*program).joinCommand,
+		"keygen":       (*program).keygenCommand,
+		"keys":         (*program).keysCommand,
+		"leave":        (*program).leaveCommand,
+		"man":          (*program).manCommand,
+		"members":      (*program).membersCommand,
+		"monitor":      (*program).monitorCommand,
+		"query":        (*program).queryCommand,
+		"reachability": (*program).reachabilityCommand,
+		"release":      (*program).releaseCommand,
+		"render":       (*program).renderCommand,
+		"rtt":          (*program).rttCommand,
+		"run":          (*program).runCommand,
+		"tags":         (*program).tagsCommand,
+		"version":      (*program).versionCommand,
+		"watch":        (*program).watchCommand,
 	}
+}
+
+// command returns the subcommand called name, or nil.
+func (p *program) command(name string) *cli.Command {
+	if build := commandTable()[name]; build != nil {
+		return build(p)
+	}
+	return nil
+}
+
+// commands returns all subcommands, sorted by name.
+func (p *program) commands() (all []*cli.Command) {
+	for _, name := range slices.Sorted(maps.Keys(commandTable())) {
+		all = append(all, p.command(name))
+	}
+	return all
 }
 
 // execute parses the flags of command and runs its action.

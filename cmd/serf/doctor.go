@@ -31,7 +31,7 @@ func doctorFlags() []cli.Flag {
 
 func (p *program) doctorCommand() *cli.Command {
 	paths, flags := new(textList), doctorFlags()
-	own := make(map[string]bool) // Names allocates, and this runs at the start of each agent
+	own := make(map[string]bool)
 	for _, f := range flags {
 		own[f.Names()[0]] = true
 	}
@@ -106,7 +106,8 @@ func (p *program) agentSettings(c *cli.Context, paths []string) agentcmd.Command
 	return agentcmd.Command{
 		ConfigPaths: paths,
 		Flag: func(name string) (any, bool) {
-			return c.Value(name), c.IsSet(name) && (flagNamed(connection, name) == nil || name == "rpc-addr")
+			isGiven := slices.Contains(c.LocalFlagNames(), name) // c.IsSet is slow; see runAgent
+			return c.Value(name), isGiven && (flagNamed(connection, name) == nil || name == "rpc-addr")
 		},
 		Stdout: p.stderr, Stderr: p.stderr, Hint: p.hint, Getenv: p.getenv, Environ: p.environ, Version: version,
 	}

@@ -38,3 +38,10 @@ func collectOftenAtStart() {
 		time.AfterFunc(startTime, func() { debug.SetGCPercent(defaultGCPercent) })
 	}
 }
+
+// afterNextCollection calls f after the next garbage collection, unless the timeout passes first.
+func afterNextCollection(timeout time.Duration, f func()) {
+	// The object has a pointer, so that the runtime does not combine it with other small objects.
+	cleanup := runtime.AddCleanup(new(*byte), func(f func()) { f() }, f)
+	time.AfterFunc(timeout, cleanup.Stop)
+}

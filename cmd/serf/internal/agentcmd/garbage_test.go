@@ -1,6 +1,7 @@
 package agentcmd
 
 import (
+	"runtime"
 	"runtime/debug"
 	"testing"
 	"testing/synctest"
@@ -30,5 +31,22 @@ func TestGarbageIsCollectedOftenOnlyAtTheStart(t *testing.T) {
 				t.Errorf("GOGC=%s: %d at the start and %d later, want %d and %d", test.variable, atStart, later, test.atStart, test.later)
 			}
 		})
+	}
+}
+
+func TestCallFollowsTheNextCollection(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	called := make(chan struct{})
+	afterNextCollection(time.Hour, func() { close(called) })
+	select {
+	case <-called:
+		t.Fatal("the call precedes the collection")
+	default:
+	}
+	runtime.GC()
+	select {
+	case <-called:
+	case <-time.After(time.Minute):
+		t.Fatal("no call after the collection")
 	}
 }

@@ -22,12 +22,28 @@ var privateKey = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----(?:[^"]*?-----END [A-Z0-9 ]*PRIVATE KEY-----|(?:[\w+/=\s]|\\[nr])*)`)
 })
 
-// token matches, as its first group, a gossip key of 16 or 32 bytes, a token of GitHub, GitLab,
-// Slack or Vault, or a JSON Web Token. A key of 24 bytes has no padding, and looks like a path.
+// tokenPrefixes begin the tokens of GitHub, GitLab, Slack and Vault.
+var tokenPrefixes = []string{
+	"gho_", "ghp_", "ghs_", "ghu_", "ghr_", "github_pat_", "glpat-", "gldt-", "glrt-", "glcbt-",
+	"xoxa-", "xoxb-", "xoxp-", "hvs.", "hvb.",
+}
+
+// token matches, as its first group, a gossip key of 16 or 32 bytes, a token with one of the
+// tokenPrefixes, or a JSON Web Token. A key of 24 bytes has no padding, and looks like a path.
 var token = sync.OnceValue(func() *regexp.Regexp {
+	prefixes := strings.ReplaceAll(strings.Join(tokenPrefixes, "|"), ".", `\.`)
 	return regexp.MustCompile(`(?:^|[^A-Za-z0-9+/])([A-Za-z0-9+/]{22}==|[A-Za-z0-9+/]{43}=|` +
-		`(?:gh[opsur]_|github_pat_|gl(?:pat|dt|rt|cbt)-|xox[abp]-|hv[sb]\.)[\w-]{16,}(?:\.[\w-]+)*|eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)`)
+		`(?:` + prefixes + `)[\w-]{16,}(?:\.[\w-]+)*|eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)`)
 })
+
+// mayHaveSecret reports whether privateKey or token can match input. Each call of the program scans
+// its arguments, and usually need not compile these expressions.
+func mayHaveSecret(input string) bool {
+	const keyCharactersMin = 22 // before the padding
+	has := func(part string) bool { return strings.Contains(input, part) }
+	return strings.LastIndexByte(input, '=') >= keyCharactersMin || has("PRIVATE KEY") || has("eyJ") ||
+		slices.ContainsFunc(tokenPrefixes, has)
+}
 
 // A Filter hides the secrets that it has been given. The zero value is ready for use, and a nil
 // Filter hides nothing. It is safe for concurrent use.
@@ -52,6 +68,9 @@ func (f *Filter) Add(secret string) {
 
 // Scan adds what is evidently a secret in input.
 func (f *Filter) Scan(input string) {
+	if !mayHaveSecret(input) {
+		return
+	}
 	for _, key := range privateKey().FindAllString(input, -1) {
 		for line := range strings.Lines(key) { // a list has one entry for each line
 			if !strings.HasPrefix(line, "-----") {
