@@ -3,6 +3,7 @@
 package sidebyside
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -53,12 +54,23 @@ func newCrowd(t *testing.T, p plan) *crowd {
 		cancel()
 		c.killAll()
 	})
+	var history loadHistory
+	wg.Go(func() {
+		var err error
+		if history, err = watchLoad(ctx); err != nil {
+			t.Error(err)
+		}
+	})
 	t.Cleanup(func() {
 		// The context of the test ends before this function is called.
+		endedAt := time.Now()
 		wg.Wait()
 		c.Stop()
 		if reports := c.failures.falseReports(); len(reports) > 0 {
 			t.Errorf("%d false reports of a failure, the first: %s", len(reports), reports[0])
+		}
+		if cause := history.explain(cmp.Or(c.failures.firstReportAt(), endedAt)); t.Failed() && cause != "" {
+			t.Log(cause)
 		}
 	})
 	return c
@@ -140,23 +152,16 @@ func (c *crowd) join() {
 // which adds to the load, so the cluster would never recover.
 func (c *crowd) awaitIdle() {
 	for deadline := time.Now().Add(idleTimeout); time.Now().Before(deadline); {
-		idleBefore, allBefore := c.processorTicks()
+		before, err := readLoad()
+		c.must(err)
 		c.sleep(idleInterval)
-		if idle, all := c.processorTicks(); idle-idleBefore >= idleMin*(all-allBefore) {
+		after, err := readLoad()
+		c.must(err)
+		if after.wasIdleFor(idleMin, before) {
 			return
 		}
 	}
 	c.t.Fatalf("no results: the machine stays busy with %d agents; stop other programs, or choose fewer agents with -alone", len(c.Agents))
-}
-
-// processorTicks returns how long the processors have been idle, and how long they have been on.
-func (c *crowd) processorTicks() (idle, all float64) {
-	stat, err := os.ReadFile("/proc/stat")
-	c.must(err)
-	var user, nice, system, disk, irq, softIRQ, stolen float64
-	_, err = fmt.Sscanf(string(stat), "cpu %f %f %f %f %f %f %f %f", &user, &nice, &system, &idle, &disk, &irq, &softIRQ, &stolen)
-	c.must(err)
-	return idle + disk, user + nice + system + idle + disk + irq + softIRQ + stolen
 }
 
 // start does not use Launch, which would print the logs of all agents after a failure.

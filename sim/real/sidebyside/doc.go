@@ -7,6 +7,8 @@
 // One agent of each also joins 5,000 mock members, and as root, one restarts behind a slow link.
 // -run SideBySide/large and -run SideBySide/slow-link select these.
 //
+// TestStart compares the processor time of a start. It takes seconds, and -run Start runs it alone.
+//
 // TestAlone measures only this project's agents: -run Alone/idle five idle ones, and
 // -run Alone/thousand as many as -alone says. Pass -ours=$PWD/bin/serf after "make build", because
 // a program that was built with cgo needs more memory.

@@ -3,10 +3,12 @@
 package sidebyside
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // failedText precedes the name of a failed member in the log.
@@ -17,6 +19,7 @@ type failureLog struct {
 	mu      sync.Mutex
 	killed  []string
 	reports []string
+	firstAt time.Time // of the first report
 }
 
 // expect makes later reports about node count as true.
@@ -36,6 +39,7 @@ func (f *failureLog) read(reporter, line string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !slices.Contains(f.killed, node) {
+		f.firstAt = cmp.Or(f.firstAt, time.Now())
 		f.reports = append(f.reports, reporter+" reported "+node)
 	}
 }
@@ -44,6 +48,13 @@ func (f *failureLog) falseReports() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.reports)
+}
+
+// firstReportAt returns when the first false report was read, or the zero time.
+func (f *failureLog) firstReportAt() time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.firstAt
 }
 
 func TestFailureIsFalseUnlessTheAgentWasKilled(t *testing.T) {

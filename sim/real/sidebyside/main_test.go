@@ -93,9 +93,7 @@ type row struct {
 
 func TestSideBySide(t *testing.T) {
 	must(t, checkFlags(*agentCount, *idleTime))
-	if _, err := exec.LookPath(process.Theirs); err != nil {
-		testutil.SkipIfHostLacks(t, fmt.Errorf("HashiCorp Serf is not installed (apt-get install -y serf): %w", err))
-	}
+	requireTheirs(t)
 	p := newPlan(*agentCount, *idleTime)
 	if testing.Short() {
 		p = plan{
@@ -121,6 +119,12 @@ func TestSideBySide(t *testing.T) {
 	}
 	fmt.Printf("side by side: %d agents each\n", p.agents)
 	must(t, printTable(os.Stdout, ours, theirs))
+}
+
+func requireTheirs(t *testing.T) {
+	if _, err := exec.LookPath(process.Theirs); err != nil {
+		testutil.SkipIfHostLacks(t, fmt.Errorf("HashiCorp Serf is not installed (apt-get install -y serf): %w", err))
+	}
 }
 
 // measure starts a cluster of a binary and returns the rows of all measurements.
