@@ -1,14 +1,16 @@
 // Package agenttest runs the members of an application in a test, without sockets and on virtual
-// time. An hour in a cluster of five members takes less than a second.
+// time. Simulating an hour in a cluster of five members takes less than a second.
 //
-// Programs that embed a member can use this package together with package agent. Call Cluster
-// inside the bubble of [testing/synctest.Test]:
+// Programs that embed a member can use this package together with package agent.
+//
+// Call Cluster inside the function that you pass to [testing/synctest.Test]. That function and its
+// goroutines form a bubble, in which the time is virtual:
 //
 //	synctest.Test(t, func(t *testing.T) {
 //		w := agenttest.Cluster(t, 5)
-//		w.Isolate(3, 4)
+//		w.Isolate(3, 4) // separates members 3 and 4 from the others
 //		w.Pass(time.Minute)
-//		// check what members 0 to 2 do without the others
+//		// check what members 0 to 2 do without members 3 and 4
 //	})
 //
 // An application that starts its agent itself gets the configuration from [World.Config]:
@@ -20,11 +22,14 @@
 //		defer app.Close()
 //	}
 //
+// [World.Crash] cannot stop such a member. To crash it, call Shutdown on its agent without Leave.
+//
 // Real sockets do not work in the bubble. If the application has other connections, the test must
 // replace them, for example with net.Pipe.
 //
-// All members have equal clocks and a latency of 1 ms. The same test makes the same random choices
-// each time, except for the order in which goroutines run.
+// All members have the same clock, and each packet takes 1 ms. The members and the network make the
+// same random choices each time that a test runs. The order in which goroutines run can still
+// differ between runs.
 package agenttest
 
 import (
@@ -220,11 +225,13 @@ func (w *World) loses() bool {
 }
 
 // Crash stops member i of Agents without a leave, so that the others must detect its failure. Start
-// starts it again.
+// starts it again. To crash a member that the application has started with [World.Config], call
+// [agent.Agent.Shutdown] without Leave instead.
 func (w *World) Crash(i int) {
 	w.t.Helper()
 	if i >= len(w.Agents) || w.Agents[i] == nil {
-		w.t.Fatalf("member %d was not started by Cluster or Start", i)
+		w.t.Fatalf("member %d was not started by Cluster or Start; to crash a member that the application "+
+			"has started, call Shutdown on its agent without Leave", i)
 	}
 	_ = w.Agents[i].Shutdown()
 }

@@ -2,8 +2,11 @@ package agenttest_test
 
 import (
 	"errors"
+	"fmt"
 	"net"
+	"runtime"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -125,6 +128,40 @@ func TestHostNamesAreNotLookedUpInTheRealNetwork(t *testing.T) {
 			if dns, ok := errors.AsType[*net.DNSError](err); !ok || !dns.IsNotFound {
 				t.Errorf("%s: got %v, want an unknown host", name, err)
 			}
+		}
+	})
+}
+
+// fatalRecorder keeps the message of Fatalf instead of failing the test.
+type fatalRecorder struct {
+	testing.TB
+	message chan string
+}
+
+func (r fatalRecorder) Fatalf(format string, args ...any) {
+	r.message <- fmt.Sprintf(format, args...)
+	runtime.Goexit()
+}
+
+func TestMemberOfTheApplicationIsCrashedByShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		recorder := fatalRecorder{t, make(chan string)}
+		w := agenttest.Cluster(recorder, 2)
+		a, err := agent.Start(w.Config(2))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := a.Join(t.Context(), []string{w.Addr(0)}, false); err != nil {
+			t.Error(err)
+		}
+		go w.Crash(2)
+		if got := <-recorder.message; !strings.Contains(got, "call Shutdown") {
+			t.Errorf("got %q, want the advice to call Shutdown", got)
+		}
+		_ = a.Shutdown()
+		w.Pass(time.Minute)
+		if got := statuses(w.Agents[0]); got != "alive alive failed " {
+			t.Errorf("n0 sees %s", got)
 		}
 	})
 }
