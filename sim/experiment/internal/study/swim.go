@@ -109,7 +109,7 @@ func swimFigures(r *report.Report, sizes []swimSize) {
 			r.Figures = append(r.Figures,
 				f.updates.Half.Figure(fmt.Sprintf("until half of %d know of an update", f.nodes), "periods").
 					As(fmt.Sprintf("update_half_%d", f.nodes), fmt.Sprintf("%d members: from an update until half of them have it", f.nodes)).
-					Expect(math.Log(n-1)/2, "contact rate 2, SWIM §3.2"),
+					Expect(math.Log(n-1)/2, "contact rate 2, SWIM §4.1"),
 				f.updates.All.Figure(fmt.Sprintf("until all %d do", f.nodes), "periods").
 					As(fmt.Sprintf("update_all_%d", f.nodes), fmt.Sprintf("%d members: from an update until all have it", f.nodes)).
 					Expect(math.Log(2*n*(n-1))/2, "contact rate 2, until it is missing at less than half a member"))

@@ -149,9 +149,10 @@ func (g *lossyGroups) figures(r *report.Report) {
 			variant.paper.addFigure(r, paper)
 		}
 	}
-	r.Notes = append(r.Notes, fmt.Sprintf("With packet loss, one member joins every %v, and stops as soon as any member marks it as failed. The SWIM paper does not state the time "+
+	r.Notes = append(r.Notes, fmt.Sprintf("With packet loss, one member joins every %v, and stops as soon as any member marks it as failed. The text of the SWIM paper does not state the time "+
 		"between joins. Its basic protocol announces failures by multicast, which is not simulated; one variant sends each update once instead.", lossyPause),
-		"The paper's transmit limit is taken to be 3·⌈log10(n+1)⌉, and its suspicion timeout to be as many periods. The agent's transmit limit is 4·⌈log10(n+1)⌉.")
+		"The paper's transmit limit is 3·⌈log(n+1)⌉, and its suspicion timeout is as many periods; the base 10 of the logarithm is an assumption. "+
+			"The paper also limits a message to six updates, which is not simulated. The agent's transmit limit is 4·⌈log10(n+1)⌉.")
 }
 
 // lossyGroup runs the experiment once and returns the number of members that are still up at the

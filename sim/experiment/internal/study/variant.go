@@ -97,7 +97,7 @@ const swimPeriod = 2 * time.Second
 // swim2002 returns the configuration of SWIM as published. Updates are sent only with pings and
 // acks, one member is asked for an indirect ping, and streams are used only to join. Each update
 // is sent 3·⌈log(n+1)⌉ times, and a suspicion lasts as many periods. The base 10 is an
-// assumption.
+// assumption. The paper's limit of six updates in a message is not simulated.
 func swim2002() membership.Config {
 	c := plainLAN()
 	s := &c.Swim
