@@ -1,39 +1,49 @@
-// Package membership implements a Serf member as a deterministic state machine. It adds intents,
-// tags, Lamport clocks, queries, user events, keys and snapshots to the failure detector of package
-// swim.
+// Package membership implements a Serf member as a deterministic state machine. It adds graceful
+// leaves, tags, user events, queries, encryption keys and snapshots to the failure detector of
+// package swim.
 //
 // This package is an internal part of the agent. Programs that embed a member import package agent.
 //
-// Start with New and drive the Cluster as in the example. Continue with Cluster.Join and
-// Cluster.View.
+// A [Cluster] is one member with its view of the cluster. Like a swim.Node, it has no goroutines,
+// clock or sockets, and needs a driver. The driver calls a method for each input and each command,
+// and then takes the resulting effects, such as packets to send, and carries them out. The driver
+// passes a Token to each command that takes time. An EffectDone with that Token reports its end.
+//
+// Start with [New], and drive the Cluster as in the example. Continue with [Cluster.Join] and
+// [Cluster.View].
 //
 // # Model
 //
-// The failure detector reports which members respond. Members announce with join and leave intents
-// whether they want to stay. A departure after a leave intent is a leave, any other one is a
-// failure. Intents have Lamport times, and an older intent never replaces a newer one: all members
-// reach the same result, in whatever order they receive them. A member refutes a leave intent about
-// itself with a later join intent.
+// The failure detector reports which members respond. In addition, each member announces whether
+// it wants to stay in the cluster, with a message called a join intent or a leave intent. If a
+// member stops responding after a leave intent, it has left. Otherwise it has failed.
+//
+// Each intent has a Lamport time, a counter that orders messages without a clock. An older intent
+// never replaces a newer intent, so all members reach the same result, in whatever order the
+// intents arrive. If a member that wants to stay receives a leave intent about itself, for example
+// after a force-leave, it refutes that intent with a later join intent.
 //
 // User events, queries and intents are gossiped in separate queues. Package eventbus implements
-// user events and queries. This package selects the members that can respond and relay, and
-// responds to internal queries, whose names start with "_serf_": pings, votes on a name, and key
-// operations.
+// user events and queries. This package determines which members can respond to a query, and which
+// members relay the replies. It also responds to the built-in queries, whose names start with
+// "_serf_". These are pings, votes on a name that two members claim, and changes of keys.
 //
-// Each ack contains a digest of the state. A lasting difference starts a push/pull or a fetch of
-// user events. Failed members are contacted until they return or are removed.
+// Gossip can miss a member. The ack of a probe therefore contains a digest, which is a short
+// summary of its sender's state. If the digests of two members keep differing, the members exchange
+// their state in a push/pull, or the member that lacks user events fetches them.
 //
-// The rules are in the packages below internal: see docs/internals/architecture.md.
+// A Cluster keeps contacting failed members until they return, or are removed from its list.
 //
-// A Cluster has the same structure as a swim.Node. The driver calls methods for inputs and
-// commands, and then takes the effects. Commands that take time end with an EffectDone, which
-// contains their Token.
+// The packages below membership/internal implement these rules. docs/internals/architecture.md
+// describes them.
 //
 // # Time
 //
 // The time is an argument of each call. NextDeadline returns when to call HandleDeadline.
-// Broadcasts and replies are only sent by HandleDeadline, because each input to the failure
-// detector invalidates the packets that the driver has not taken yet.
+//
+// Only HandleDeadline sends broadcasts and replies, and the other methods just queue them. The
+// reason is that sending is an input to the failure detector, and each such input invalidates the
+// packets that the driver has not taken yet.
 //
 // # Concurrency
 //

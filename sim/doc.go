@@ -1,18 +1,22 @@
 // Package sim runs simulated clusters: the same membership.Cluster that the agent runs, on a
-// virtual clock and network. Runs are deterministic. The package also tests the project as a whole,
-// for example that the packages of the protocol read no clock and start no goroutines.
+// virtual clock and network. Runs are deterministic: the same options, seed and calls always give
+// the same run.
 //
-// Start with NewWorld and World.Run, as in the example. Package sim/experiment measures simulated
-// clusters.
+// Start with [NewWorld] and [World.Run], as in the example. Package sim/experiment has ready-made
+// measurements of simulated clusters.
+//
+// The tests of this package also check rules for the whole project, for example that the packages
+// of the protocol read no clock and start no goroutines.
 //
 // # Model
 //
 // A World is one simulated cluster: a queue of future events, a network and hosts. Each running
-// host has one membership.Cluster. All effects of the members are hashed. Two runs with equal
-// hashes are the same.
+// host has one membership.Cluster. The World computes a hash of everything that the members do, so
+// you can compare the hashes of two runs to find out whether the runs were the same.
 //
-// Checkers verify invariants. They see each change. The simulation stops when an invariant is
-// violated.
+// An invariant is a condition that must hold throughout a run. Each Checker verifies one invariant,
+// and is called for each change in the simulated cluster. If an invariant is violated, the
+// simulation stops with a [Violation], which includes the last 24 changes.
 //
 // # Time
 //
@@ -24,9 +28,12 @@
 //
 // # Limits
 //
-// A host reads one packet in 2 µs, and drops packets while 256 are waiting. A frozen, slow or
-// blocked host queues as many packets and new streams. A Violation has the last 24 changes.
+// A host needs 2 µs to read a packet, and drops arriving packets while 256 are waiting. If a fault
+// freezes, slows or blocks a host, its packets and new streams wait in a queue of the same size.
 //
-// The network draws the same random numbers whether or not a fault hides their effect. Disabling
-// one fault therefore does not change the others.
+// # Randomness
+//
+// The network draws the same random numbers for a packet even if a fault makes them irrelevant, for
+// example by cutting the packet's link. So if you remove one fault from a run, the other faults do
+// not change.
 package sim
