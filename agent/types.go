@@ -117,6 +117,10 @@ const (
 //   - A member has joined or returned, left gracefully, failed, changed its tags or address, or was
 //     removed from the list.
 //   - A member has sent a user event or a query.
+//
+// If the address of the local member changes, subscribers get MemberFailed for the local member
+// with its old address, and then MemberJoin with the new address. Code that replaces or switches
+// off failed hosts must therefore skip the member whose name is [Agent.Name].
 const (
 	MemberJoin   = eventbus.MemberJoin
 	MemberLeave  = eventbus.MemberLeave
