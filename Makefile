@@ -260,6 +260,8 @@ suite_conform = (cd sim/real/conform && $(REAL) -timeout 10m) && $(CONFORM_DEBIA
 suite_conform-wrong = $(REAL) -v -timeout 0 -run WrongAgents ./sim/real/conform -wrong
 # check that what worked with the last release still works; needs the git history
 suite_compat = $(REAL) -timeout 15m ./sim/real/compat
+# count the requests that Django loses behind each load balancer in releases and faults, about 6 min (root)
+suite_shop = $(REAL) -v -timeout 30m -run 'Recipes/An_application_server|CostOf' ./sim/real/recipes
 # run the shortest scenarios of make lab (root)
 suite_lab-quick = $(call run_lab,4,-short)
 # compare times and traffic of real agents and simulated members, about 5 min (root)

@@ -9,6 +9,7 @@ func testAnnounce(s *site) {
 	webs := s.newWebServers(1)
 	old := s.newHostWith(process.Theirs, "old")
 	old.write("/etc/serf/handler.json", `{"event_handlers": ["member-update=cut -f 4 | grep -o '[a-z]*_http' >>/root/updates"]}`)
+	old.write("/etc/serf/key.json", `{"encrypt_key": "`+gossipKey+`"}`)
 	s.start(webs)
 	down := s.printed(s.heading, "serf members")
 	const updates = "cat /root/updates"

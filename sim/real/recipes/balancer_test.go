@@ -21,26 +21,33 @@ var (
 // canConfirm is what quickDoctor prints on a load balancer whose tag is right.
 const quickDoctor, canConfirm = "serf doctor -quick", "can confirm the drains"
 
-// balancer is a host with nginx, HAProxy or Caddy, whose list of servers is rendered.
+// balancer is a host with nginx, HAProxy, Caddy or Traefik, whose list of servers is rendered.
 type balancer struct {
 	*host
+	program  string // in lower case
 	commands string // of its recipe
 	unit     string // of serf render
 	list     string // the path of the rendered file
 }
 
 // newBalancer creates a host with the files of a recipe. As after the installation of its package,
-// the load balancer still runs with the default configuration.
+// the load balancer still runs with the default configuration. Traefik has no package.
 func (s *site) newBalancer(name, recipe string) *balancer {
 	s.Helper()
 	program := strings.ToLower(recipe)
 	b := &balancer{
 		host:     s.newHost(name),
+		program:  program,
 		commands: s.commands(recipe),
 		unit:     "serf-render@" + program,
 		list:     outFlag.FindStringSubmatch(s.printed(recipe, "ARGS="))[1],
 	}
-	b.sh("systemctl start " + program)
+	if recipe == caddyRecipe || recipe == traefikRecipe {
+		b.provide(program)
+	}
+	if recipe != traefikRecipe {
+		b.sh("systemctl start " + program)
+	}
 	s.install(balancerRecipe, b.host)
 	s.install(recipe, b.host)
 	s.Cleanup(func() {
@@ -54,6 +61,10 @@ func (s *site) newBalancer(name, recipe string) *balancer {
 // enable completes the recipe. A server must have been announced.
 func (b *balancer) enable() {
 	b.t.Helper()
+	if b.program == "traefik" { // it needs no reload
+		b.sh("systemctl start traefik\n" + b.commands)
+		return
+	}
 	b.sh(b.commands)
 	b.awaitRenderLog("render: reloaded")
 }
@@ -73,7 +84,7 @@ func (b *balancer) awaitList(webs ...*host) {
 	b.t.Helper()
 	var want []string
 	for _, h := range webs {
-		want = append(want, h.Host.Addr+":80")
+		want = append(want, h.Host.Addr+":"+h.port)
 	}
 	process.Eventually(b.t, b.Node+": "+b.list, func() error {
 		if got := hostPort.FindAllString(b.read(b.list), -1); !slices.Equal(got, want) {
@@ -206,6 +217,7 @@ func testCaddyImportsADirectory(s *site) {
 
 func testHAProxyByDNS(s *site) {
 	webs, lb := s.newWebServers(3), s.newHost("lb")
+	s.blocks = append(s.blocks, readPage(s.T, "../../../docs/reference/render.md")...)
 	lb.write("/etc/serf/dns.json", `{"dns_addr": "127.0.0.1:7353"}`)
 	s.install(s.heading, lb)
 	s.start(webs)
@@ -214,7 +226,7 @@ func testHAProxyByDNS(s *site) {
 	webs[2].sh("serf tags -set drain_http=disk")
 	tr.awaitServers("web1 web2")
 	lb.Kill()
-	webs[1].setHealthy(false)
+	webs[1].sh(`sed -i 's|root|location = /healthz { return 503; } &|' /etc/nginx/sites-available/default; service nginx reload`)
 	tr.awaitServers("web1")
 }
 

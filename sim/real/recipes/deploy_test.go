@@ -69,7 +69,8 @@ func testOutage(s *site) {
 		h.sh("cd /srv/current; mv healthz broken")
 	}
 	w.ci.await("serf release -service=http -list | grep -c ' down'", "^3\n$")
-	w.runAsPrinted(s.heading, "serf release")
+	w.runJob(s.printed(s.heading, "serf release"), 0, "roll back from v1.2.3 to v1.2.2", "Serving now: v1.2.2 on web1, web2, web3",
+		"All servers were down before this release. To return to v1.2.3 all the same: "+releaseJob+"1.2.3")
 	w.startClients(allServers)
 	w.awaitRelease("v1.2.2", allServers)
 

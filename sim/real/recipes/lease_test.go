@@ -4,14 +4,16 @@ package recipes
 
 import "time"
 
-// After a power cut, all web servers get the address of docker0 before their DHCP leases.
+// After a power cut, all web servers get the address of docker0 before their DHCP leases. Their
+// configuration names no network, and eth0 is their only other interface.
 func testLateLeases(s *site) {
 	lb, webs := s.newBalancer("lb", nginxRecipe), s.newWebServers(4)
 	s.start(webs)
 	lb.enable()
 	lb.awaitList(webs...)
 	for _, h := range webs {
-		h.Host.IP("addr flush dev eth0", "link add docker0 type bridge", "addr add 172.17.0.1/16 dev docker0", "link set docker0 up")
+		h.Host.IP("addr flush dev eth0", "link del public0")
+		h.sh("sed -i /advertise/d /etc/serf/serf.json")
 		h.Kill()
 	}
 	for _, h := range webs {

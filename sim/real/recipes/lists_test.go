@@ -44,7 +44,7 @@ func testPreview(s *site) {
 	webs, lb := s.newWebServers(3), s.newHost("lb")
 	s.start(webs)
 	asOnThePage := strings.NewReplacer(webs[0].Host.Addr, "10.0.0.1", webs[1].Host.Addr, "10.0.0.2", webs[2].Host.Addr, "10.0.0.3")
-	for _, recipe := range []string{nginxRecipe, haproxyRecipe, caddyRecipe, "Traefik"} {
+	for _, recipe := range []string{nginxRecipe, haproxyRecipe, caddyRecipe, traefikRecipe} {
 		i := slices.IndexFunc(s.blocks, func(b block) bool { return b.heading == recipe && filepath.Ext(b.path) == ".tmpl" })
 		name, want := filepath.Base(s.blocks[i].path), s.blocks[i].output
 		lb.write(s.blocks[i].path, s.blocks[i].text)
@@ -64,7 +64,7 @@ func testTraefikFile(s *site) {
 	webs, lb := s.newWebServers(2), s.newHost("lb")
 	s.install(s.heading, lb)
 	s.start(webs)
-	lb.sh(s.printed(s.heading, "systemctl"))
+	lb.sh(s.commands(s.heading))
 	lb.await(file, exactly(entry+entry, webs[0].Host.Addr, webs[1].Host.Addr))
 	lb.await(quickDoctor, canConfirm)
 	webs[0].sh("serf tags -set drain_http=disk")
@@ -72,20 +72,13 @@ func testTraefikFile(s *site) {
 }
 
 func testTraefik(s *site) {
-	const recipe = "Traefik"
-	program, err := exec.LookPath("traefik")
-	if err != nil {
+	if _, err := exec.LookPath("traefik"); err != nil {
 		s.Skip(err)
 	}
-	// The hosts do not see /root, where it may be installed.
-	copied := filepath.Join(s.TempDir(), "traefik")
-	testutil.Require(s, exec.Command("sh", "-c", `cp -Ll "$0" "$1" || cp "$0" "$1"`, program, copied).Run())
-	webs, lb := s.newWebServers(3), s.newHost("lb")
-	s.install(recipe, lb)
+	webs, lb := s.newWebServers(3), s.newBalancer("lb", traefikRecipe)
 	s.start(webs)
-	lb.sh("ln -sf " + copied + " /usr/local/bin/traefik; systemctl start traefik")
-	lb.sh(s.printed(recipe, "systemctl"))
-	tr := s.startTraffic(lb, allServers)
+	lb.enable()
+	tr := s.startTraffic(lb.host, allServers)
 	webs[2].sh("serf tags -set drain_http=disk")
 	tr.awaitServers("web1 web2")
 	webs[2].sh("service nginx stop")

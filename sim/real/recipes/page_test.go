@@ -20,20 +20,25 @@ var pages = []string{"load-balancers.md", "deploy.md", "run.md", "recipes.md"}
 
 // The headings of recipes that others build on.
 const (
-	announceRecipe = "Announce a web server"
-	balancerRecipe = "Prepare a load balancer"
-	nginxRecipe    = "nginx"
-	haproxyRecipe  = "HAProxy"
-	caddyRecipe    = "Caddy"
-	deployRecipe   = "Rolling deploy from CI"
-	canaryRecipe   = "Canaries"
-	commandRecipe  = "A command on all hosts"
-	monitorRecipe  = "Simple monitoring"
+	announceRecipe    = "Announce a web server"
+	balancerRecipe    = "Prepare a load balancer"
+	nginxRecipe       = "nginx"
+	haproxyRecipe     = "HAProxy"
+	caddyRecipe       = "Caddy"
+	traefikRecipe     = "Traefik"
+	httpsRecipe       = "HTTPS"
+	proxyRecipe       = "Behind a proxy or CDN"
+	deployRecipe      = "Rolling deploy from CI"
+	applicationRecipe = "An application server"
+	canaryRecipe      = "Canaries"
+	commandRecipe     = "A command on all hosts"
+	monitorRecipe     = "Simple monitoring"
 )
 
 // testedWith has the headings whose blocks belong to the test of another heading.
 var testedWith = map[string]string{
 	balancerRecipe:   nginxRecipe,
+	httpsRecipe:      applicationRecipe,
 	listSection:      deployRecipe,
 	rollBackSection:  deployRecipe,
 	cancelledSection: "A version has died on all servers",
@@ -53,7 +58,9 @@ var tests = map[string]func(*site){
 	nginxRecipe:                         testNginx,
 	haproxyRecipe:                       testBalancer,
 	caddyRecipe:                         testBalancer,
-	"Traefik":                           testTraefikFile,
+	traefikRecipe:                       testTraefikFile,
+	applicationRecipe:                   testShop,
+	proxyRecipe:                         testBehindAProxy,
 	"Traefik with requests":             testTraefik,
 	"second application":                testSecondApplicationInNginx,
 	"Caddy imports a directory":         testCaddyImportsADirectory,
@@ -108,6 +115,8 @@ type block struct {
 	heading, text string
 	path          string // empty for commands
 	appended      bool   // to the file
+	after         string // is in the line of the file that the block follows
+	replaced      string // is in the lines of the file that the block replaces
 	output        string // of the commands, or of a template
 	used          bool
 }
@@ -117,6 +126,9 @@ func (b block) test() string { return cmp.Or(testedWith[b.heading], b.heading) }
 
 // pagePart matches a heading, a block with the line before it if that ends in a path, or output.
 var pagePart = regexp.MustCompile("(?m)^## (.*)|(?:^(.*)`(/[^`]+)`:\n\n)?^```\\w*\n((?s).*?)^```$|^~~~text\n((?s).*?)^~~~$")
+
+// placeInFile matches a line that says where a block belongs in a file.
+var placeInFile = regexp.MustCompile("^After `(.+?)`|^Replace the .*lines? with `(.+?)`")
 
 func readPages(t *testing.T) (blocks []block) {
 	for _, name := range pages {
@@ -139,7 +151,11 @@ func readPage(t *testing.T, path string) (blocks []block) {
 			command, output, _ := strings.Cut(m[4][len("$ "):], "\n")
 			blocks = append(blocks, block{heading: heading, text: command + "\n", output: output})
 		default:
-			blocks = append(blocks, block{heading: heading, text: m[4], path: m[3], appended: strings.HasPrefix(m[2], "Append")})
+			b := block{heading: heading, text: m[4], path: m[3], appended: strings.HasPrefix(m[2], "Append")}
+			if place := placeInFile.FindStringSubmatch(m[2]); place != nil {
+				b.after, b.replaced = place[1], place[2]
+			}
+			blocks = append(blocks, b)
 		}
 	}
 	return blocks
@@ -154,12 +170,37 @@ func (s *site) install(heading string, hosts ...*host) {
 		}
 		s.blocks[i].used = true
 		for _, h := range hosts {
-			if b.appended {
-				h.appendTo(b.path, b.text)
-			} else {
-				h.write(b.path, b.text)
-			}
+			b.applyTo(h)
 		}
+	}
+}
+
+// applyTo writes or changes the file of a block on a host.
+func (b block) applyTo(h *host) {
+	h.t.Helper()
+	place := cmp.Or(b.after, b.replaced)
+	switch {
+	case b.appended:
+		h.appendTo(b.path, b.text)
+	case place == "":
+		h.write(b.path, b.text)
+	default:
+		text := h.read(b.path)
+		at := regexp.MustCompile(`(?m)(^.*` + regexp.QuoteMeta(place) + `.*\n)+`).FindStringIndex(text)
+		if at == nil {
+			h.t.Fatalf("%s has no line with %q", b.path, place)
+		}
+		if b.after != "" {
+			at[0] = at[1]
+		}
+		h.write(b.path, text[:at[0]]+b.text+text[at[1]:])
+	}
+}
+
+// replaceInBlocks adapts all blocks, as a reader does who has other names or ports.
+func (s *site) replaceInBlocks(old, new string) {
+	for i, b := range s.blocks {
+		s.blocks[i].text = strings.ReplaceAll(b.text, old, new)
 	}
 }
 

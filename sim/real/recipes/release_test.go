@@ -95,8 +95,15 @@ func testInstallScript(s *site) {
 	w.awaitRelease("v1.2.3", allServers)
 	web1.expect("ls -A /srv/releases | xargs", 0, "^old3 old4 old5 v1.2.2 v1.2.3\n$")
 
-	// If /srv/current is a folder, the script cannot switch it, and must not report success.
+	// An archive with a top folder is rejected. The corrected one has the user and the mode of CI.
 	w.stopClients()
+	w.ci.sh("tar -czf /srv/v4.tar.gz v2")
+	web1.expect("echo v4 | install-http", 1, "the archive has no index.html")
+	web1.expect("readlink /srv/current", 0, "/v1.2.3\n")
+	w.ci.sh("chmod 700 v2; tar -czf /srv/v4.tar.gz --owner=1234 -C v2 .")
+	web1.expect("echo v4 | install-http; stat -Lc '%U %a' /srv/current /srv/current/healthz", 0, "^root 755\nroot 644\n$")
+
+	// If /srv/current is a folder, the script cannot switch it, and must not report success.
 	web1.sh("rm /srv/current; cp -r /srv/releases/v1.2.3 /srv/current")
 	web1.expect("echo v1.2.2 | install-http", 1)
 }

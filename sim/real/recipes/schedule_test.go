@@ -16,11 +16,11 @@ func TestMain(m *testing.M) { process.Suite{Parallel: 100, Isolated: true}.Main(
 var turns = make(chan struct{}, 6)
 
 // awaitTurn makes the test of a recipe parallel, and waits until it may start. The tests of missed
-// drains take minutes. They start immediately, because they would otherwise end long after the
-// others.
+// drains and of the application server take minutes. They start immediately, because they would
+// otherwise end long after the others.
 func awaitTurn(t *testing.T, heading string) {
 	t.Parallel()
-	if strings.HasSuffix(heading, "misses drains") {
+	if strings.HasSuffix(heading, "misses drains") || heading == applicationRecipe {
 		return
 	}
 	turns <- struct{}{}

@@ -24,6 +24,12 @@ const releaseServer = "releases.example.com"
 // distDir has the files of the package.
 const distDir = "../../../cmd/serf/dist/"
 
+// gossipKey is the encryption key of each site.
+const gossipKey = "c2VyZiByZWNpcGVzLCBvbmx5IGZvciB0ZXN0aW5nISE="
+
+// toTestNetwork replaces the network and the join addresses of Install by those of the first hosts.
+var toTestNetwork = strings.NewReplacer("10.0.0.0/24", "10.91.0.0/16", "10.0.0.2", "10.91.0.1", "10.0.0.3", "10.91.0.2")
+
 // site is the network and the hosts of the test of one recipe.
 type site struct {
 	*testing.T
@@ -38,15 +44,34 @@ type host struct {
 	*process.Agent
 	t    *testing.T
 	init *process.Process
+	port string // of the service http, if the host offers it
 }
 
-// newHost creates a host whose agent is configured as in the package, and is not running yet.
+// newHost creates a host whose agent has the defaults of the package and the file of Install, and
+// is not running yet. Like many rented servers, the host has its default route on a public
+// interface, and has Docker. Only eth0 leads to the other hosts.
 func (s *site) newHost(name string) *host {
 	s.Helper()
 	h := s.newHostWith(process.Ours, name)
+	h.Host.IP("link add public0 up type bridge", fmt.Sprintf("addr add 203.0.113.%d/24 dev public0", len(s.hosts)),
+		"route add default via 203.0.113.254",
+		"link add docker0 up type bridge", "addr add 172.17.0.1/16 dev docker0")
+	h.write("/etc/serf/serf.json", toTestNetwork.Replace(testutil.ManualExample(s, "../../../docs/install.md", "{\n")))
+	h.feed("umask 077; cat >/etc/serf/gossip.key", gossipKey)
 	h.copy(distDir+"defaults.json", "/etc/serf/00-defaults.json")
 	h.copy("testdata/systemctl", "/usr/local/bin/systemctl")
 	return h
+}
+
+// provide installs the program that the test finds in its PATH, which the hosts do not share.
+func (h *host) provide(name string) {
+	h.t.Helper()
+	program, err := exec.LookPath(name)
+	testutil.Require(h.t, err)
+	// The hosts do not see /root, where it may be installed.
+	copied := filepath.Join(h.t.TempDir(), name)
+	testutil.Require(h.t, exec.Command("sh", "-c", `cp -Ll "$0" "$1" || cp "$0" "$1"`, program, copied).Run())
+	h.sh("ln -sf " + copied + " /usr/local/bin/" + name)
 }
 
 // newHostWith creates a host on which serf is the given program.
@@ -66,7 +91,7 @@ func (s *site) newHostWith(serf, name string) *host {
 		}
 		return strings.Contains(log.String(), "ready")
 	})
-	h := &host{machine.NewAgent("serf", name, "-rpc-addr=127.0.0.1:7373", "-config-dir=/etc/serf"), s.T, p}
+	h := &host{machine.NewAgent("serf", name, "-rpc-addr=127.0.0.1:7373", "-config-dir=/etc/serf"), s.T, p, "80"}
 	h.RPC = "127.0.0.1:7373"
 	// nsenter stays as the parent of a command, and is the process that a test kills.
 	h.Wrapper = strings.Fields(fmt.Sprintf("nsenter --target=%d --mount --net --pid=/proc/%[1]d/ns/pid_for_children "+
@@ -112,7 +137,7 @@ func (s *site) start(webs []*host) {
 	}
 	for _, h := range s.hosts {
 		testutil.Require(s, h.AwaitMembers(s.Context(), len(s.hosts), process.Timeout))
-		h.await("serf members -tag port_http=80 | grep -c alive", fmt.Sprintf("^%d\n", len(webs)))
+		h.await("serf members -tag 'port_http=.+' | grep -c alive", fmt.Sprintf("^%d\n", len(webs)))
 	}
 }
 

@@ -26,6 +26,7 @@ func (s *site) startWholeSite() *wholeSite {
 	w.ci = s.newHost("ci")
 	s.install(monitorRecipe, s.hosts...)
 	w.signer = w.ci.sh(s.printed(deployRecipe, "ssh-keygen"))
+	w.serveArchives()
 	w.publishReleases()
 	w.webs = []*host{w.newServer("web1"), w.newServer("web2"), w.newServer("web3")}
 	s.start(w.webs)
@@ -36,30 +37,46 @@ func (s *site) startWholeSite() *wholeSite {
 	return w
 }
 
-// publishReleases makes the CI host serve the releases v2, v3 and broken as releaseServer.
-func (w *wholeSite) publishReleases() {
+// newCertificate returns a command that writes the files FILE.crt and FILE.key for a host name.
+func newCertificate(name, file string) string {
+	return "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=" + name +
+		" -addext subjectAltName=DNS:" + name + " -keyout " + file + ".key -out " + file + ".crt"
+}
+
+// serveArchives makes the CI host serve its folder /srv as releaseServer.
+func (w *wholeSite) serveArchives() {
 	w.Helper()
 	w.ci.write("/etc/nginx/sites-available/default",
 		"server { listen 443 ssl; ssl_certificate /root/tls.crt; ssl_certificate_key /root/tls.key; root /srv; }")
-	w.certificate = w.ci.sh(`openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=` + releaseServer + ` -keyout tls.key -out tls.crt
-		for v in v2 v3 broken; do
+	w.certificate = w.ci.sh(newCertificate(releaseServer, "tls") + "; service nginx start >&2; cat tls.crt")
+}
+
+// publishReleases writes the archives of the static releases v2, v3 and broken.
+func (w *wholeSite) publishReleases() {
+	w.Helper()
+	w.ci.sh(`for v in v2 v3 broken; do
 			mkdir $v
+			touch $v/index.html
 			if [ $v = broken ]; then touch $v/broken; else touch $v/healthz; fi
 			tar -czf /srv/$v.tar.gz -C $v .
-		done
-		service nginx start >&2
-		cat tls.crt`)
+		done`)
+}
+
+// prepareForReleases gives a server the files of the deploy recipe, and access to the archives.
+func (w *wholeSite) prepareForReleases(h *host) {
+	w.Helper()
+	w.install(deployRecipe, h)
+	h.write("/etc/serf/allowed_signers", w.signer)
+	h.write("/etc/hosts", w.ci.Host.Addr+" "+releaseServer+"\n")
+	h.write("/etc/ssl/certs/ca-certificates.crt", w.certificate)
 }
 
 // newServer creates a web server with all its recipes. Its agent is not running yet.
 func (w *wholeSite) newServer(name string) *host {
 	w.Helper()
 	h := w.newWebServer(name)
-	w.install(deployRecipe, h)
+	w.prepareForReleases(h)
 	w.install(monitorRecipe, h)
-	h.write("/etc/serf/allowed_signers", w.signer)
-	h.write("/etc/hosts", w.ci.Host.Addr+" "+releaseServer+"\n")
-	h.write("/etc/ssl/certs/ca-certificates.crt", w.certificate)
 	// A published release is the same on all hosts, so nginx adds the name.
 	h.write("/etc/nginx/sites-available/default", `server { listen 80; root /srv/current;
 		location = / {

@@ -5,7 +5,6 @@ package recipes
 import (
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -56,39 +55,28 @@ func (s *site) startTrafficTo(url, servers string) *traffic {
 	return tr
 }
 
+// dial connects to a host of the site.
+func (s *site) dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+	err = s.network.Switch.Do(func() (err error) {
+		conn, err = new(net.Dialer).DialContext(ctx, network, addr)
+		return err
+	})
+	return conn, err
+}
+
 func (s *site) sendRequests(url string, timeout time.Duration) *traffic {
-	dial := func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-		err = s.network.Switch.Do(func() (err error) {
-			conn, err = new(net.Dialer).DialContext(ctx, network, addr)
-			return err
-		})
-		return conn, err
-	}
 	// On a connection that it has used before, the client would repeat a failed request.
-	client := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: timeout}
+	client := &http.Client{Transport: &http.Transport{DialContext: s.dial, DisableKeepAlives: true}, Timeout: timeout}
 	ctx, cancel := context.WithCancel(s.Context())
 	var wg sync.WaitGroup
 	tr := &traffic{site: s, stop: func() { cancel(); wg.Wait() }, tick: time.NewTicker(requestInterval)}
 	wg.Go(func() {
 		for ; ctx.Err() == nil; <-tr.tick.C {
-			tr.record(get(client, url))
+			tr.record(bodyOf(client.Get(url)))
 		}
 	})
 	s.Cleanup(tr.stop)
 	return tr
-}
-
-func get(client *http.Client, url string) (string, error) {
-	response, err := client.Get(url)
-	if err != nil {
-		return "", err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("status %d", response.StatusCode)
-	}
-	body, err := io.ReadAll(response.Body)
-	return string(body), err
 }
 
 func (tr *traffic) record(body string, err error) {
