@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/hostaddr"
 	"serf/transport"
 	"serf/transport/sockerr"
 )
@@ -106,6 +107,10 @@ func (c Config) missingBind() error {
 		return checkLocal(bind.Addr())
 	}
 	if c.Advertise != "" {
+		// Waiting does not help if several interfaces are in the advertised network.
+		if err := c.matchNetwork(); errors.Is(err, hostaddr.ErrNoMatch) {
+			return err
+		}
 		return nil
 	}
 	_, err = transport.AdvertiseAddr(bind)
@@ -165,14 +170,18 @@ func (c Config) checkListenHosts() error {
 }
 
 // AdvertiseWarnings returns a warning if no member can reach the advertised address. HashiCorp Serf
-// accepts such addresses, too.
+// accepts such addresses, too. For a network, it returns a warning if the host has no address in it
+// now, or if several interfaces have one.
 func (c Config) AdvertiseWarnings() []string {
+	if namesNetwork(c.Advertise) {
+		return c.networkWarnings()
+	}
 	addr := c.Advertise
 	if strings.HasPrefix(addr, ":") { // only a port
 		addr = "0.0.0.0" + addr
 	}
 	broadcast := netip.AddrFrom4([4]byte{255, 255, 255, 255})
-	const remedy = "remove 'advertise' (-advertise), or set it to an address of this host"
+	const remedy = "remove 'advertise' (-advertise), or set it to an address of this host or to its network"
 	switch ip, _ := literalIP(addr); {
 	case ip.IsUnspecified():
 		return []string{fmt.Sprintf("members cannot reach this agent at %s, so it chooses another address; %s", ip, remedy)}

@@ -30,7 +30,9 @@ func (c Config) Agent(r Resolved, keys [][]byte, log *journal.Journal) (agent.Co
 		return agent.Config{}, err
 	}
 	cluster.Swim.Name = c.NodeName
-	cluster.Swim.Advertise = r.Advertise
+	if !namesNetwork(c.Advertise) { // otherwise the agent chooses the address, and follows it
+		cluster.Swim.Advertise = r.Advertise
+	}
 	c.applyTiming(&cluster)
 	cluster.Swim.PacketBytesMax = c.PacketSizeLimit
 	cluster.Tags = c.Tags
@@ -50,6 +52,7 @@ func (c Config) Agent(r Resolved, keys [][]byte, log *journal.Journal) (agent.Co
 	env.Label, env.LabelMode = c.ClusterLabel, r.LabelMode
 	out := agent.Config{Cluster: cluster, Bind: r.Bind, Envelope: env, Log: log, TagsFile: c.TagsFile, KeyringFile: c.KeyringFile,
 		SnapshotPath: c.SnapshotPath, RejoinAfterLeave: c.RejoinAfterLeave, Seeds: slices.Concat(c.StartJoin, c.RetryJoin), Keyring: ring}
+	out.AdvertiseNetwork = c.network()
 	out.Cluster.IgnoreMissed = len(out.Seeds) > 0 && !c.ReplayOnJoin
 	out.Cluster.ReplayMissed = c.ReplayOnJoin
 	// JoinWarnings names the invalid ones.

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"strings"
 
@@ -13,7 +14,8 @@ import (
 
 // Check returns all errors that keep the agent from starting, except ports that are in use and
 // hosts that do not respond. It accepts everything with which an agent runs, because upgrades and
-// reloads depend on it. It changes nothing.
+// reloads depend on it. That includes an advertised network in which the host has no address now,
+// or several: see AdvertiseWarnings. It changes nothing.
 func (c Config) Check() error {
 	r, err := c.Resolve()
 	keys, create, setup := c.LoadKeys(r.Key)
@@ -28,6 +30,10 @@ func (c Config) Check() error {
 	cfg, err := c.Agent(r, keys, nil)
 	if err != nil {
 		return errors.Join(append(errs, err, c.stateFiles().CheckFiles())...)
+	}
+	if cfg.AdvertiseNetwork.IsValid() {
+		// 0.0.0.0 stands for any address of the host, and is valid without one.
+		cfg.AdvertiseNetwork, cfg.Cluster.Swim.Advertise = netip.Prefix{}, netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
 	}
 	return errors.Join(append(errs, cfg.ValidateFiles())...)
 }

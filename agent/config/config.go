@@ -16,7 +16,7 @@ type Config struct {
 	Tags     map[string]string // announced to all members
 
 	Bind      string // gossip address: host, host:port, [v6] or [v6]:port; default port 7946
-	Advertise string // advertised gossip address, in the same forms as Bind; empty: Bind
+	Advertise string // advertised gossip address, as for Bind, or its network; empty: Bind
 	Interface string // network interface whose address is bound if Bind has none
 	Protocol  int    // Serf protocol version, 2 to 5
 	Profile   string // timing: lan, wan or local

@@ -16,8 +16,8 @@ var keys = []key{
 		help:  "Address to listen on for gossip. Put IPv6 addresses in brackets, as in [::1]:7946."},
 	{name: "advertise", flag: "advertise", value: "address",
 		field: func(c *Config) any { return &c.Advertise },
-		help: "Address advertised to other members. Default: the bind address. If no port is given, 7946 is " +
-			"used, not the port of -bind."},
+		help: "Address advertised to other members, or a network such as 10.0.0.0/24 for this host's address " +
+			"in it. Default: the bind address. An address without a port means 7946; a network means the port of -bind."},
 	{name: "interface", flag: "iface", value: "name",
 		field: func(c *Config) any { return &c.Interface },
 		help: "Network interface to bind to. Uses its first address that is not link-local, or the address of " +

@@ -112,7 +112,8 @@ func (c Config) textMistakes() (warnings []string) {
 		case k.secret && !isQuoted(*text) && addrlist.IsTemplate(*text) && !strings.ContainsAny(*text, "})"):
 			mistake = "" // any character can be part of a token
 		case (k.name == "bind" || k.name == "advertise") && isAddressTemplate(*text):
-			mistake = "contains a template, which is not evaluated; remove it, and name the interface with 'interface' (-iface)"
+			mistake = "contains a template, which is not evaluated; remove it, and name the interface with 'interface' (-iface), " +
+				"or the network with 'advertise' (-advertise)"
 		case k.isPath() && strings.HasPrefix(*text, "~"):
 			mistake = "begins with ~, which only a shell replaces; write the full path"
 		}

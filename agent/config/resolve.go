@@ -24,7 +24,9 @@ type Resolved struct {
 	Bind netip.AddrPort
 	// ByInterface reports that Bind was chosen because it belongs to Config.Interface.
 	ByInterface bool
-	// Advertise is the advertised address; not valid if it equals Bind.
+	// Advertise is the advertised address; not valid if it equals Bind. If Config.Advertise is a
+	// network, it is the address that the host has there now, and not valid if there is none or
+	// there are several.
 	Advertise netip.AddrPort
 	LogLevel  journal.Level
 	// Facility is the number of Config.SyslogFacility. It is used only with Config.EnableSyslog.
@@ -85,17 +87,22 @@ func (r *Resolved) resolveAddrs(c Config, iface *net.Interface) (errs problems) 
 	r.Bind, err = resolveAddr(c.Bind)
 	switch {
 	case err != nil:
-		errs.fail("Invalid bind address: %w", err)
+		errs.fail("Invalid bind address: %w", withHints(err, misplacedHint("bind", c.Bind)))
 	case iface != nil:
 		r.Bind, r.ByInterface, err = bindInterface(iface, r.Bind)
 		errs = append(errs, err)
 	}
-	if c.Advertise != "" {
+	switch {
+	case c.Advertise == "":
+		return errs
+	case namesNetwork(c.Advertise):
+		r.Advertise, err = resolveNetwork(c.Advertise, r.Bind)
+	default:
 		if r.Advertise, err = resolveAddr(c.Advertise); err != nil {
-			errs.fail("Invalid advertise address: %w", err)
+			err = withHints(err, misplacedHint("advertise", c.Advertise))
 		}
 	}
-	return errs
+	return append(errs, prefixed("Invalid advertise address", err))
 }
 
 // resolveEncryption handles the key, the cipher and the cluster label.
@@ -198,7 +205,7 @@ func (c Config) findInterface() (*net.Interface, error) {
 	}
 	iface, err := net.InterfaceByName(c.Interface)
 	if err != nil {
-		return nil, scriptError("Invalid network interface: %w", err)
+		return nil, withHints(scriptError("Invalid network interface: %w", err), misplacedHint("interface", c.Interface))
 	}
 	return iface, nil
 }

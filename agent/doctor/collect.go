@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/hostaddr"
 	"serf/membership"
 	"serf/transport"
 )
@@ -86,13 +87,16 @@ func (r *run) local() local {
 		name: r.Node, running: r.Agent != nil, unknown: r.Running, quick: r.options.Quick, named: r.options.Member,
 		bind: r.Bind, advertised: r.advertised(), configured: r.isAddressConfigured(), usable: "ADDRESS", alone: true,
 	}
-	l.links, l.linksErr = hostLinks()
+	l.addrs, l.linksErr = hostaddr.Read()
+	l.links = hostLinks(l.addrs)
 	l.link = l.links[l.advertised.Addr().Unmap()]
 	if addr, err := transport.AdvertiseAddr(netip.AddrPortFrom(netip.IPv4Unspecified(), r.Bind.Port())); err == nil {
-		l.usable = addr.String()
+		l.usable, l.usableIP = addr.String(), addr.Addr()
 	}
 	if r.Agent != nil {
 		l.name, l.bind, l.Facts = r.Agent.Name(), r.Agent.LocalAddr(), r.access.Facts()
+		// With a network, r.Advertise is only the address that the host had there at the start.
+		l.configured = l.configured && !l.AdvertiseNetwork.IsValid()
 		view := r.Agent.RatedView()
 		l.tags, l.doubtful, l.hasKey = view.Local.Tags, view.Quality != agent.ViewJoined, r.Agent.Keyring().Len() > 0
 	}

@@ -19,7 +19,7 @@ import (
 func conclude(e *evidence) []Check {
 	c := &conclusion{evidence: e}
 	c.earlierFailures()
-	if !e.local.unknown {
+	if e.local.running || (!e.local.unknown && !e.local.isStartJudged) {
 		c.address()
 	}
 	c.joinAddresses()

@@ -69,13 +69,13 @@ func (c *conclusion) impossibleAddress() (id, text, remedy string) {
 		if ip == netip.AddrFrom4([4]byte{127, 0, 1, 1}) {
 			text += "; /etc/hosts probably maps the name of this host to it"
 		}
-		return "address", text, fmt.Sprintf("set %s=%s and restart the agent", l.addressFlag(), l.usable) + restartsHere
+		return "address", text, fmt.Sprintf("set %s=%s and restart the agent", l.addressFlag(), l.usable+l.orNetwork(l.usableIP)) + restartsHere
 	case l.link != link{} && !l.link.up:
 		return "address", fmt.Sprintf("%s, which has the address %s, is not connected", l.link.name, ip),
 			fmt.Sprintf("ip link set %s up, or check its cable", journal.ShellWord(l.link.name))
 	case l.running && !l.configured && !ip.IsLoopback() && l.link == link{} && l.linksErr == nil:
-		return "address", fmt.Sprintf("this host no longer has the address %s, which this agent announces", ip),
-			"restore the address, or restart the agent with -bind=" + l.usable + restartsHere
+		text = fmt.Sprintf("this host no longer has the address %s, which this agent announces", ip)
+		return "address", text, "restore the address, or restart the agent with -bind=" + l.usable + restartsHere
 	}
 	return "", "", ""
 }
@@ -83,10 +83,19 @@ func (c *conclusion) impossibleAddress() (id, text, remedy string) {
 // addressFlag returns the flag that determines the advertised address.
 func (l *local) addressFlag() string {
 	bindsOtherAddress := l.bind.Addr() != l.advertised.Addr() && !l.bind.Addr().IsUnspecified()
-	if l.configured || bindsOtherAddress {
+	if l.configured || l.AdvertiseNetwork.IsValid() || bindsOtherAddress {
 		return "-advertise"
 	}
 	return "-bind"
+}
+
+// orNetwork returns the offer of a network that follows the advice to announce ip. There is none
+// if the agent listens only on another address, because it would not start with that network.
+func (l *local) orNetwork(ip netip.Addr) string {
+	if bound := l.bind.Addr(); !bound.IsUnspecified() && bound != ip {
+		return ""
+	}
+	return l.addrs.OrNetwork(ip)
 }
 
 // expectsOtherHosts reports whether there are members or join addresses on other hosts.
@@ -103,12 +112,16 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 	ip, port := l.advertised.Addr(), l.bind.Port()
 	p := c.missesUs()
 	isOnLink := func(p *peer) bool { return l.link.network.Contains(p.addr.Addr()) && p.addr != l.advertised }
+	seenAs := func(p *peer) string { return netip.AddrPortFrom(p.seenAs, port).String() + l.orNetwork(p.seenAs) }
 	isAloneOnLink := len(c.where(isOnLink)) == 0 && (l.alone || !l.quick)
 	switch {
 	case bridges().MatchString(l.link.name) && (p != nil || isAloneOnLink):
 		remedy = "if the members are on other hosts, set -bind to the address of another interface" + restartsHere
+		if l.configured || l.AdvertiseNetwork.IsValid() {
+			remedy = "if the members are on other hosts, set -advertise to their network" + restartsHere
+		}
 		if p != nil && p.seenAs.IsValid() && p.seenAs != ip {
-			remedy += fmt.Sprintf(": restart the agent with %s=%v", l.addressFlag(), netip.AddrPortFrom(p.seenAs, port)) + restartsHere
+			remedy += fmt.Sprintf(": restart the agent with %s=%v", l.addressFlag(), seenAs(p)) + restartsHere
 		}
 		return "bridge", fmt.Sprintf("this agent announces %s, the address of %s, which other hosts cannot reach: "+
 			"it connects only containers on this host", ip, l.link.name), remedy
@@ -116,7 +129,7 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 		return "", "", ""
 	}
 	text = fmt.Sprintf("this agent reaches %v, but no member reaches it at the address that it announces, %v", p.addr, l.advertised)
-	seen := netip.AddrPortFrom(p.seenAs, port)
+	seen := seenAs(p)
 	forward := fmt.Sprintf("forward "+both+" of the NAT device to this host, in a container with -p %[1]d:%[1]d/udp -p %[1]d:%[1]d/tcp; "+
 		"clear its old entries for this port: conntrack -D -p udp --dport %[1]d", port)
 	switch isDirect := l.hasAddr(p.seenAs); {

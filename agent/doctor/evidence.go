@@ -9,6 +9,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
+	"serf/agent/internal/hostaddr"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/swim"
@@ -52,9 +53,11 @@ type local struct {
 	hasKey     bool
 	tags       map[string]string
 	bind       netip.AddrPort
-	advertised netip.AddrPort      // not valid if the host has no address
-	configured bool                // the advertised address is a setting
-	usable     string              // the address that the agent would choose without settings
+	advertised netip.AddrPort // not valid if the host has no address
+	configured bool           // the advertised address is a setting
+	usable     string         // the address that the agent would choose without settings
+	usableIP   netip.Addr     // of usable
+	addrs      hostaddr.List
 	link       link                // that has the advertised address
 	links      map[netip.Addr]link // all of this host
 	linksErr   error               // why link and links are not known
@@ -64,6 +67,8 @@ type local struct {
 	filtered   uint64              // packets that rp_filter dropped during the run
 	stalled    time.Duration       // the longest time for which this process did not run
 	stalls     int
+
+	isStartJudged bool // see run.isStartJudged
 }
 
 func (l *local) hasAddr(ip netip.Addr) bool { return l.links[ip] != link{} }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"serf/agent/internal/hostaddr"
 	"serf/transport"
 	"serf/transport/sockerr"
 )
@@ -35,6 +36,9 @@ func (r *run) checkConfig() {
 		return strings.Contains(c.Text, transport.ErrNoAdvertise.Error()) // see conclusion.address
 	})
 	for _, c := range problems {
+		if c.ID == "address" {
+			r.isStartJudged.Store(true)
+		}
 		r.report(c)
 	}
 	if !slices.ContainsFunc(problems, func(c Check) bool { return c.ID == "config" }) {
@@ -168,25 +172,13 @@ func (r *run) isAddressConfigured() bool {
 }
 
 // hostLinks returns the network interfaces of this host by their addresses.
-func hostLinks() (map[netip.Addr]link, error) {
+func hostLinks(addrs hostaddr.List) map[netip.Addr]link {
 	links := make(map[netip.Addr]link)
-	interfaces, err := net.Interfaces()
-	if err != nil {
-		return nil, err
+	for _, a := range addrs {
+		i := a.Interface
+		links[a.IP()] = link{name: i.Name, up: i.Flags&net.FlagRunning != 0, mtu: i.MTU, network: a.Prefix, hardware: i.HardwareAddr.String()}
 	}
-	for _, i := range interfaces {
-		addrs, err := i.Addrs()
-		if err != nil {
-			return nil, err
-		}
-		for _, a := range addrs {
-			if p, err := netip.ParsePrefix(a.String()); err == nil {
-				links[p.Addr().Unmap()] = link{name: i.Name, up: i.Flags&net.FlagRunning != 0, mtu: i.MTU, network: p,
-					hardware: i.HardwareAddr.String()}
-			}
-		}
-	}
-	return links, nil
+	return links
 }
 
 // containerID matches the host names that container engines choose.

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"serf/agent/file"
+	"serf/agent/internal/hostaddr"
 	"serf/agent/journal"
 	"serf/transport"
 )
@@ -76,8 +77,8 @@ const packetBytesDefault = 1400
 // tests between members show whether they arrive nevertheless, so it runs only without these.
 func (r *run) checkMTU() {
 	ip := r.advertised().Addr()
-	links, _ := hostLinks() // conclusion.address reports the error
-	l, ok := links[ip]
+	addrs, _ := hostaddr.Read() // conclusion.address reports the error
+	l, ok := hostLinks(addrs)[ip]
 	isFullTest := r.Agent != nil && !r.options.Quick
 	if !ok || r.Running || isFullTest {
 		return

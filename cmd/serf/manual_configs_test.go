@@ -95,7 +95,7 @@ func validateHost(t *testing.T, configs []string) (string, int) {
 		testutil.WriteFile(t, name, content)
 	}
 	relocate := strings.NewReplacer("/etc/serf/", "", `C:\\ProgramData\\Serf\\`, "", "/var/lib/serf/", "state/",
-		"10.0.0.5:", "127.0.0.1:") // the address of the reader's host
+		"10.0.0.5:", "127.0.0.1:", "10.0.0.0/24", "127.0.0.0/24") // the reader's host
 	var args []string
 	for i, config := range append([]string{defaults}, configs...) {
 		name := fmt.Sprintf("%d.json", i)

@@ -92,11 +92,15 @@ func (a *agentProcess) configure() error {
 	for _, n := range c.Normalize() {
 		a.out.output(n)
 	}
-	a.ignored = a.source.inputWarnings(c)
-	a.config, a.warnings = c, slices.Concat(warnings, a.source.hostWarnings(c))
+	a.config, a.ignored = c, a.source.inputWarnings(c)
 	a.awaitAddress(c.MissingAddress, c.AddressTimeout())
 	a.awaitAddress(func() error { return onlyLoopbackAddress(c) }, loopbackTimeout)
+	// Before the wait, these would include a warning about an address that has arrived since.
+	a.warnings = slices.Concat(warnings, a.source.hostWarnings(c))
 	if a.resolved, err = c.Resolve(); err != nil {
+		return err
+	}
+	if err := networkError(c); err != nil {
 		return err
 	}
 	if a.resolved.LogLevel > journal.Warn {

@@ -26,6 +26,9 @@ func (c Command) Doctor(running bool) *doctor.Doctor {
 			problems[i].Remedy = "if the agent does not run as root, first run chgrp GROUP " + path + ", with its group; " + p.Remedy
 		}
 	}
+	if !running {
+		failNetworkChecks(checked, problems)
+	}
 	resolved, _ := checked.Resolve() // examine has reported the error
 	cfg := doctorConfig(checked, resolved)
 	cfg.Running = running

@@ -77,8 +77,13 @@ func (a *agentProcess) tagRisks(next config.Config) []doctor.Check {
 	return []doctor.Check{restartRisk(text, remedy)}
 }
 
-// addressRisks returns a risk if the host has lost an address that the agent is bound to.
+// addressRisks returns a risk if the host has lost an address that the agent is bound to, or if the
+// advertised network selects no address.
 func (a *agentProcess) addressRisks(next config.Config) []doctor.Check {
+	for _, w := range networkWarnings(next) {
+		text, _, _ := strings.Cut(w, "; ")
+		return asRisks(doctor.Check{ID: "config", Text: text})
+	}
 	if err := next.MissingAddress(); err != nil {
 		return []doctor.Check{restartRisk(fmt.Sprintf("with the same settings, the next start may fail: %v", err),
 			"see the manual: reference/doctor.md#addresses")}

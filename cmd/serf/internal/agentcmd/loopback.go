@@ -3,6 +3,7 @@ package agentcmd
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"serf/agent/config"
@@ -21,17 +22,27 @@ const loopbackTimeout = 15 * time.Second
 // its source shows that it belongs to this host.
 func onlyLoopbackAddress(c config.Config) error {
 	resolved, err := c.Resolve()
-	if err != nil || c.Advertise != "" || !resolved.Bind.Addr().IsUnspecified() {
+	if err != nil || !resolved.Bind.Addr().IsUnspecified() {
 		return nil
 	}
-	addr, err := transport.AdvertiseAddr(resolved.Bind)
-	if err != nil {
+	var addr netip.AddrPort
+	switch {
+	case c.Advertise == "":
+		addr, _ = transport.AdvertiseAddr(resolved.Bind) // not valid after an error
+	case advertisesNetwork(c):
+		addr = resolved.Advertise
+	}
+	if !addr.IsValid() || addr.Addr().IsLoopback() {
 		return nil
 	}
 	_, err = transport.FindAdvertisedAddr(resolved.Bind, addr) // ignores the loopback interface
 	if !errors.Is(err, transport.ErrNoAdvertise) || isRouteSource(addr.Addr()) {
 		return nil
 	}
-	return fmt.Errorf("only the loopback interface has an address; if no other host shares it, "+
-		"-advertise=%v avoids the wait", addr)
+	where, otherwise := "", "; otherwise set -advertise to the network of the cluster"
+	if advertisesNetwork(c) {
+		where, otherwise = " in the network "+c.Advertise, ""
+	}
+	return fmt.Errorf("only the loopback interface has an address%s; if no other host shares it, "+
+		"-advertise=%v avoids the wait%s", where, addr, otherwise)
 }

@@ -69,7 +69,7 @@ func (s *configSource) reload(applied config.Config) (r reloaded) {
 		r.err = nil
 	}
 	for _, w := range slices.Concat(r.config.InputWarnings(), r.config.HandlerWarnings(),
-		r.config.ServiceWarnings(), r.config.JoinWarnings()) {
+		r.config.ServiceWarnings(), r.config.JoinWarnings(), networkWarnings(r.config)) {
 		r.notes = append(r.notes, "Warning: "+w)
 	}
 	return r

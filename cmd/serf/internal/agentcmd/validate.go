@@ -55,11 +55,11 @@ func (a *agentProcess) checkConfig() error {
 		return errors.Join(err, secretErr, c.CheckFiles())
 	}
 	a.config = c
-	a.awaitAddress(c.MissingAddress, validateTimeout)
+	a.awaitAddress(withoutNetwork(c).MissingAddress, validateTimeout)
 	a.resolved, _ = c.Resolve() // Check returns its error
 	check := c.Check()
 	if check == nil {
-		check = c.MissingAddress()
+		check = withoutNetwork(c).MissingAddress()
 	}
 	err = errors.Join(err, check, a.dialSyslog(), a.checkListeners())
 	for _, w := range a.setupWarnings() {

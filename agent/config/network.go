@@ -1,0 +1,125 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+
+	"serf/agent/internal/hostaddr"
+)
+
+// This file handles a network as the value of "advertise". The host may lack an address in it for a
+// while, for example while a tunnel is down. That must not block a reload, so Resolve and Check
+// accept it, and only the start fails.
+
+// namesNetwork reports whether the value of "advertise" is meant as a network. No address or host
+// name has a slash.
+func namesNetwork(text string) bool { return strings.Contains(text, "/") }
+
+// network returns the network that c advertises. It is not valid if there is none, or if Resolve
+// rejects it.
+func (c Config) network() netip.Prefix {
+	network, _ := parseNetwork(c.Advertise)
+	return network
+}
+
+func parseNetwork(text string) (netip.Prefix, error) {
+	network, err := netip.ParsePrefix(text)
+	if err != nil {
+		err = fmt.Errorf("%q is not a network: want a form such as 10.0.0.0/24 or fd00::/64", text)
+		if _, length, _ := strings.Cut(text, "/"); strings.Contains(length, ":") && !strings.HasPrefix(length, "/") {
+			err = withHints(err, "remove the port, because a network means the port of 'bind' (-bind)")
+		}
+		return netip.Prefix{}, err
+	}
+	if err := hostaddr.CheckNetwork(network); err != nil {
+		return netip.Prefix{}, err
+	}
+	// "ip address" prints such a text. It may be meant as the address, or as its network.
+	if network != network.Masked() {
+		return netip.Prefix{}, withHints(fmt.Errorf("%q is neither a network nor an address", text),
+			fmt.Sprintf("write %v for the whole network, or %s for this one address", network.Masked(), bracketed(network.Addr())))
+	}
+	return network, nil
+}
+
+// bracketed returns ip as "bind" and "advertise" accept it.
+func bracketed(ip netip.Addr) string {
+	if ip.Is6() {
+		return "[" + ip.String() + "]"
+	}
+	return ip.String()
+}
+
+// resolveNetwork returns the address that an agent bound to bind has in the network text. It is not
+// valid if the host has none or several, or if bind is not valid.
+func resolveNetwork(text string, bind netip.AddrPort) (netip.AddrPort, error) {
+	network, err := parseNetwork(text)
+	if err != nil || !bind.IsValid() {
+		return netip.AddrPort{}, err
+	}
+	if err := hostaddr.CheckBound(bind.Addr(), network); err != nil {
+		return netip.AddrPort{}, withHints(err,
+			"remove 'bind' (-bind) and 'interface' (-iface), or set 'advertise' (-advertise) to the network of that address")
+	}
+	addr, _ := hostaddr.Choose(bind, network) // see networkWarnings
+	return addr, nil
+}
+
+// matchNetwork returns an error if the advertised network does not select exactly one address of
+// the host now.
+func (c Config) matchNetwork() error {
+	bind, err := resolveAddr(c.Bind)
+	isSelected := c.Interface != "" || !bind.Addr().IsUnspecified() // Resolve checks that address
+	if err != nil || isSelected || !c.network().IsValid() {
+		return nil
+	}
+	_, err = hostaddr.Choose(bind, c.network())
+	return err
+}
+
+// networkWarnings returns a warning if a start would fail now because of the advertised network.
+func (c Config) networkWarnings() []string {
+	remedy := "bring up the interface of that network, or correct 'advertise' (-advertise)"
+	err := c.matchNetwork()
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, hostaddr.ErrAmbiguous):
+		remedy = "set 'advertise' (-advertise) to a smaller network, or to one address"
+	}
+	return []string{fmt.Sprintf("the agent cannot start now, because %v; %s", err, remedy)}
+}
+
+// misplacedHint returns a hint if text, the rejected value of the key called name, suits another
+// one of the keys that select the agent's address.
+func misplacedHint(name, text string) string {
+	if network, err := netip.ParsePrefix(text); err == nil {
+		return fmt.Sprintf("remove %s, and name the network with 'advertise' (-advertise=%v)", keyNamed(name).displayName(), network.Masked())
+	}
+	if _, isAddr := literalIP(text); isAddr && name == "interface" {
+		return "name an address with 'bind' (-bind), or its network with 'advertise' (-advertise)"
+	}
+	if host, _, err := net.SplitHostPort(text); err == nil {
+		text = host
+	}
+	iface, err := net.InterfaceByName(text)
+	if err != nil {
+		return ""
+	}
+	advertise := "-advertise=NETWORK"
+	list, _ := hostaddr.Read() // without the list, the hint has no example
+	for _, a := range list {
+		if a.Interface.Index != iface.Index {
+			continue
+		}
+		if network, isFound := list.NetworkOf(a.IP()); isFound {
+			advertise = fmt.Sprint("-advertise=", network)
+		}
+		break
+	}
+	return fmt.Sprintf("remove the name of the interface, and name its network with 'advertise' (%s), "+
+		"or the interface with 'interface' (-iface=%s)", advertise, iface.Name)
+}

@@ -1,0 +1,79 @@
+package config
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+// absentNetwork is reserved for documentation, so no host has an address in it.
+const absentNetwork = "198.51.100.128/25"
+
+func withAddresses(bind, iface, advertise string) Config {
+	c := Default()
+	c.NodeName, c.Bind, c.Interface, c.Advertise = "web1", bind, iface, advertise
+	return c
+}
+
+func TestAdvertisedNetworkReachesTheAgent(t *testing.T) {
+	for _, c := range []Config{
+		withAddresses("0.0.0.0:7000", "", "127.0.0.0/24"),
+		withAddresses("127.0.0.1:7000", "", "127.0.0.0/24"),
+		withAddresses("0.0.0.0:7000", loopback(t), "127.0.0.0/24"),
+	} {
+		r, err := c.Resolve()
+		testutil.Require(t, err)
+		testutil.Want(t, "resolved address", r.Advertise.String(), "127.0.0.1:7000")
+		cfg, err := c.Agent(r, nil, nil)
+		testutil.Require(t, err)
+		testutil.Want(t, "network", cfg.AdvertiseNetwork.String(), c.Advertise)
+		testutil.Want(t, "fixed address", cfg.Cluster.Swim.Advertise, netip.AddrPort{})
+		testutil.Require(t, c.Check())
+		testutil.Require(t, c.MissingAddress())
+		testutil.WantList(t, "warnings", append(c.AdvertiseWarnings(), c.InputWarnings()...))
+	}
+}
+
+func TestNetworkWithoutAnAddressIsOnlyAWarning(t *testing.T) {
+	c := withAddresses("0.0.0.0", "", absentNetwork)
+	testutil.Require(t, c.Check())
+	const want = "no address in the network " + absentNetwork
+	if got := c.AdvertiseWarnings(); len(got) != 1 || !strings.Contains(got[0], want) {
+		t.Errorf("got the warnings %q, want one with %q", got, want)
+	}
+	if err := c.MissingAddress(); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the start waits for %v, want %q", err, want)
+	}
+}
+
+func TestMistakesWithNetworksNameTheRemedy(t *testing.T) {
+	lo := loopback(t)
+	for _, tt := range []struct{ bind, iface, advertise, want string }{
+		{"10.0.0.0/24", "", "", "hint: remove 'bind' (-bind), and name the network with 'advertise' (-advertise=10.0.0.0/24)"},
+		{"fd00::/64", "", "", "(-advertise=fd00::/64)"},
+		{"0.0.0.0", "10.0.0.5/24", "", "hint: remove 'interface' (-iface), and name the network with 'advertise' (-advertise=10.0.0.0/24)"},
+		{"0.0.0.0", "10.0.0.5", "", "hint: name an address with 'bind'"},
+		{"127.0.0.1", "", absentNetwork, "listens only on 127.0.0.1, which is not in the network " + absentNetwork},
+		{"0.0.0.0", lo, absentNetwork, "listens only on 127.0.0.1"},
+		{"0.0.0.0", "", "10.0.0.0/24:7946", "hint: remove the port"},
+		{"0.0.0.0", "", "10.0.0.5/24", "hint: write 10.0.0.0/24 for the whole network, or 10.0.0.5 for this one address"},
+		{"0.0.0.0", "", "fd00::5/64", "or [fd00::5] for this one address"},
+		{"0.0.0.0", "", "10.0.0.0/33", `"10.0.0.0/33" is not a network`},
+		{"0.0.0.0", "", "10.0.0.0/255.255.255.0", "want a form such as 10.0.0.0/24"},
+		{"0.0.0.0", "", "10.0.0.0/24,10.1.0.0/24", "is not a network"},
+		{"0.0.0.0", "", "[fd00::]/64", "fd00::/64"},
+		{"0.0.0.0", "", "fe80::/64", "link-local"},
+		{"0.0.0.0", "", "224.0.0.0/4", "multicast"},
+		{"0.0.0.0", "", "::ffff:10.0.0.0/120", "want a form such as 10.0.0.0/24"},
+	} {
+		c := withAddresses(tt.bind, tt.iface, tt.advertise)
+		if err := c.Check(); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%v: got %v", tt, err)
+		}
+		if err := c.MissingAddress(); err != nil {
+			t.Errorf("%v: the start waits for %v", tt, err)
+		}
+	}
+}
