@@ -253,9 +253,8 @@ func (f *renderedFiles) checks() (checks []doctor.Check) {
 		for _, text := range checkFailures[file] {
 			checks = append(checks, doctor.Check{
 				ID: "render", Result: doctor.Warn,
-				Text: fmt.Sprintf("in %s, %s", journal.QuoteUnprintable(file), journal.QuoteUnprintable(text)),
-				Remedy: "requests possibly fail too: open the server's port for this host, let its service listen on more than " +
-					"the loopback address, or correct -check; see the manual: reference/render.md#testing-the-check",
+				Text:   fmt.Sprintf("in %s, %s", journal.QuoteUnprintable(file), journal.QuoteUnprintable(text)),
+				Remedy: "see the manual: reference/render.md#testing-the-check",
 			})
 		}
 	}
