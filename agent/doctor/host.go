@@ -83,7 +83,7 @@ func (r *run) findAgent() {
 		r.Running = true
 		r.add(Warn, "agent", fmt.Sprintf("ss -lnp | grep pid=%s, shows where it listens; pass its -rpc-addr, or its -config-dir; "+
 			"a second agent on this host needs another -bind", owner.pid),
-			"an agent runs as %v on port %d, but was not tested: it has another RPC address, or rejects clients", owner, r.Bind.Port())
+			"an agent runs as %v on port %d, but was not tested: it is still starting, has another RPC address, or rejects clients", owner, r.Bind.Port())
 	}
 }
 
