@@ -12,25 +12,31 @@ import (
 // Ending returns the last lines of a release that has started scripts: what the servers serve, what
 // they will do by themselves, and how to go back.
 func (r Release) Ending() []Line {
-	return slices.Concat(lines(describeServing(r.Overview.Servers), r.likelyCause()), r.fate(), lines(r.wayBack()))
+	return slices.Concat(lines(describeServing(r.Overview.Servers), r.sharedCause(), r.slowStart()), r.fate(), lines(r.wayBack()))
 }
 
-// likelyCause names what may be at fault instead of the version, before any line offers another
-// version.
-func (r Release) likelyCause() Line {
+// sharedCause says that the versions may not be at fault, before any line offers another version.
+func (r Release) sharedCause() Line {
+	// A later release decides what happens next. The fate of a rollback names a shared cause.
+	if !r.hasSiteGoneDown() || r.Summary.Cause.Superseded || r.Summary.IsRollback {
+		return Line{}
+	}
+	return linef("No server is known to serve any more, so first look for a shared cause, such as a database.")
+}
+
+// slowStart is for a version whose check has never passed. If the revert is as slow, a site with
+// one server goes down. But a slow start does not explain why other servers have gone down too.
+func (r Release) slowStart() Line {
 	late := members(r.Results, func(result run.Result) bool {
 		return result.Outcome == run.Unhealthy && !result.Cause.BrokeLate && result.Cause.FailedUndo == ""
 	})
-	switch {
-	case r.Summary.Cause.Superseded, r.hasSiteGoneDown() && r.Summary.IsRollback:
-		// The later release decides what happens next. The fate of a rollback names a shared cause.
-	case r.hasSiteGoneDown():
-		return linef("No server is known to serve any more, so first look for a shared cause, such as a database.")
-	case len(late) > 0:
-		return linef("%s has not passed its check on %s within -wait-healthy=%v. If it needs longer to start, raise that flag, and repeat.",
-			r.Version, listNames(late), r.WaitHealthy)
+	others := r.servers(func(s run.ReleaseStatus) bool { return r.hasGoneDown(s) && !slices.Contains(late, s.Member) })
+	hasOtherCause := r.hasSiteGoneDown() && len(others) > 0
+	if len(late) == 0 || hasOtherCause || r.Summary.Cause.Superseded {
+		return Line{}
 	}
-	return Line{}
+	return linef("%s has not passed its check on %s within -wait-healthy=%v. If it needs longer to start, raise that flag, and repeat.",
+		r.Version, listNames(late), r.WaitHealthy)
 }
 
 // describeServing groups the servers by their versions and states.

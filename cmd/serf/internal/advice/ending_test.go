@@ -368,7 +368,7 @@ func TestSharedCauseNeedsAServerThatHasGoneDown(t *testing.T) {
 		for i, state := range strings.Fields(states) {
 			r.Overview.Servers = append(r.Overview.Servers, run.ReleaseStatus{Member: fmt.Sprint(i), State: state})
 		}
-		testutil.Want(t, states, strings.Contains(r.likelyCause().String(), "shared cause"), want)
+		testutil.Want(t, states, strings.Contains(r.sharedCause().String(), "shared cause"), want)
 	}
 }
 
@@ -384,6 +384,26 @@ func TestOnlyAVersionThatHasNotComeUpMayNeedALongerWait(t *testing.T) {
 		"undo":       {run.Result{Outcome: run.Unhealthy, Cause: run.Cause{FailedUndo: "v1"}}, ""},
 	} {
 		r := Release{Version: "v2", WaitHealthy: 30 * time.Second, Results: []run.Result{c.result}}
-		testutil.Want(t, name, r.likelyCause().String(), c.want)
+		testutil.Want(t, name, r.slowStart().String(), c.want)
+	}
+}
+
+// An application that needs two minutes to start also fails its revert, and so stays down.
+func TestSlowStartOfTheOnlyServerNamesTheWait(t *testing.T) {
+	const slow = "v2 has not passed its check on a within -wait-healthy=30s. If it needs longer to start, raise that flag, and repeat."
+	down := []run.ReleaseStatus{{Member: "a", Version: Unfinished, State: "down"}, {Member: "b", Version: "v1", State: "down"}}
+	for name, c := range map[string]struct {
+		servers          int
+		isRollback, want bool
+	}{
+		"release":                {1, false, true},
+		"rollback":               {1, true, true},
+		"another server is down": {2, false, false},
+	} {
+		r := Release{Version: "v2", WaitHealthy: 30 * time.Second, WasUp: map[string]bool{"a": true, "b": true}}
+		r.Summary = run.ReleaseSummary{ExitStatus: 2, Installed: []string{"a"}, IsRollback: c.isRollback}
+		r.Results = []run.Result{{Member: "a", Outcome: run.Unhealthy}}
+		r.Overview = run.ReleaseOverview{Servers: down[:c.servers], History: historyOf("v1")}
+		testutil.Want(t, name, slices.Contains(texts(r.Ending()), slow), c.want)
 	}
 }

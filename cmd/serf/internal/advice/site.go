@@ -80,8 +80,11 @@ func (r Release) hasWantedDied() bool {
 // hasSiteGoneDown reports whether no server serves any more, and one that was up at the start of
 // the command is down. Servers take turns, so a version rarely does that without a shared cause.
 func (r Release) hasSiteGoneDown() bool {
-	hasGoneDown := func(s run.ReleaseStatus) bool { return r.WasUp[s.Member] && s.State == stateDown }
-	return len(r.servers(isServing)) == 0 && len(r.servers(hasGoneDown)) > 0
+	return len(r.servers(isServing)) == 0 && len(r.servers(r.hasGoneDown)) > 0
+}
+
+func (r Release) hasGoneDown(s run.ReleaseStatus) bool {
+	return r.WasUp[s.Member] && s.State == stateDown
 }
 
 // isWantedInDoubt reports whether nothing shows that the wanted version works. If it has died and a
