@@ -328,6 +328,7 @@ var storiesOfHints = []story{
 		s.awaitText(c, `web1.* running$`)
 		s.cancel(c, 2)
 		rollback := s.release("v1")
+		s.awaitText(rollback, "still waiting for its turn") // a stop without -node would end it now
 		s.follow(c, "stopped 1 script")
 		s.end(rollback, 0)
 		s.wantServing("v1")
