@@ -161,7 +161,10 @@ func TestRetirementCoversRecordsWithOtherIncarnations(t *testing.T) {
 
 // A restarted agent starts a vote about its name, which it loses to its own previous address.
 func TestMemberKeepsItsNameIfItReturnsDuringTheVote(t *testing.T) {
-	d := newDisagreement(t, 4, 5, 0, addrChanges["restart"])
+	d := newDisagreement(t, 4, 5, 0, func(t *testing.T, w *World) netip.AddrPort {
+		w.Freeze(4, 3*time.Second) // the vote waits for this member
+		return addrChanges["restart"](t, w)
+	})
 	h := &d.hosts[mover]
 	h.lease--
 	d.addr = h.addr()
