@@ -10,6 +10,7 @@ import (
 	"serf/agent"
 	"serf/agent/internal/hostaddr"
 	"serf/membership"
+	"serf/swim"
 	"serf/transport"
 )
 
@@ -128,6 +129,9 @@ func (r *run) testConflicts() []conflict {
 				return
 			}
 			c := conflict{NameConflict: claim, age: max(r.started.Sub(claim.At), 0), current: responds(claim.Name, claim.Claimant)}
+			if c.current && claim.Name != r.Agent.Name() && r.hasEnded(ctx, claim) {
+				return
+			}
 			c.replaced = !c.current && responds("", claim.Claimant)
 			_, c.hasFailed = r.Agent.LastFailure(claim.Name)
 			conflicts[i] = c
@@ -135,4 +139,19 @@ func (r *run) testConflicts() []conflict {
 	}
 	wg.Wait()
 	return slices.DeleteFunc(conflicts, func(c conflict) bool { return c.Name == "" })
+}
+
+// hasEnded reports whether the agents at both addresses of a conflict announce the address at which
+// the member is listed now. They are then one agent with two addresses, which has changed from one
+// to the other.
+func (r *run) hasEnded(ctx context.Context, claim agent.NameConflict) bool {
+	members := r.Agent.Members()
+	i := slices.IndexFunc(members, func(m *agent.Member) bool { return m.Name == claim.Name })
+	announcesListed := func(at netip.AddrPort) bool {
+		state := r.access.Exchange(ctx, at, swim.AppendState(nil, &swim.State{}), false).State
+		return state != nil && slices.ContainsFunc(state.Members, func(m swim.MemberState) bool {
+			return m.Info.Name == claim.Name && swim.SameAddr(m.Info.Addr, members[i].Addr)
+		})
+	}
+	return i >= 0 && announcesListed(claim.Claimant) && announcesListed(claim.Addr)
 }
