@@ -61,6 +61,10 @@ func (c *nameClaim) noteConflict(now time.Time, name string) {
 	}
 }
 
+// noteNoClaimant is called when the other address with the local name has led to this agent. The
+// conflict is then over, and the next view accepts the name.
+func (c *nameClaim) noteNoClaimant() { c.quietSince = time.Time{} }
+
 // noteView is called after each iteration. It accepts the name with the first peer, unless there
 // was a conflict.
 func (c *nameClaim) noteView(now time.Time, view *View) {

@@ -35,19 +35,40 @@ func (a *Agent) openNetwork(cfg *Config, configured bool) {
 			return ask(ctx, a, func(l *loop, _ time.Time) (eventbus.QueryMessage, error) { return l.cluster.RunQuery(), nil })
 		},
 	})
+	a.advertised = a.newAddrChecker(cfg, configured)
 	a.inspector = inspect.New(a.link, inspect.Sources{
 		Keys: a.keys, Views: &a.views, Failures: &a.failures, Incidents: &a.incidents, Snapshot: a.snapshot,
-		Lost: a.lost, AskForKeys: a.askForKeyrings,
+		Lost: a.lost, AskForKeys: a.askForKeyrings, AddAddrFacts: a.advertised.AddTo,
 		Settings: diag.Settings{
 			ProbeInterval: s.ProbeInterval, ProbeTimeout: s.ProbeTimeout, RestartGrace: s.RestartGrace,
 			ToleratedPause: s.ToleratedPause, SuspicionMult: s.SuspicionMult,
 			PacketBytes: s.PacketBytesMax + cfg.Envelope.Overhead(cfg.Keyring),
 		},
 	})
-	a.advertised = advertise.NewChecker(advertise.Config{
-		Enabled: cfg.Transport == nil, Configured: configured, Bound: a.LocalAddr(),
+}
+
+// newAddrChecker returns the part that watches the advertised address.
+func (a *Agent) newAddrChecker(cfg *Config, configured bool) *advertise.Checker {
+	// These commands fail if the agent is leaving or stopping, when its address no longer matters.
+	inLoop := func(run func(l *loop, now time.Time) error) { _, _ = a.do(a.ctx, command{run: run}) }
+	s := &cfg.Cluster.Swim
+	return advertise.NewChecker(advertise.Config{
+		Enabled: cfg.Transport == nil, Configured: configured, Within: cfg.AdvertiseNetwork, Advertised: s.Advertise, Bound: a.LocalAddr(),
 		ProbeTimeout: s.ProbeTimeout, StreamTimeout: s.StreamTimeout, Views: &a.views, Failures: &a.failures, Log: a.log,
 		Network: a.link, AnnounceTo: a.announceTo,
+		Announce: func(addr netip.AddrPort) {
+			inLoop(func(l *loop, now time.Time) error { return l.cluster.SetAddr(now, addr) })
+		},
+		Retire: func(former netip.AddrPort, incarnation uint32) {
+			inLoop(func(l *loop, now time.Time) error { return l.cluster.RetireAddr(now, former, incarnation) })
+		},
+		NoClaimant: func(addr netip.AddrPort) {
+			a.incidents.ForgetConflict(a.name, addr)
+			inLoop(func(l *loop, _ time.Time) error { l.claim.noteNoClaimant(); return nil })
+		},
+		PushPull: func(member string) {
+			inLoop(func(l *loop, now time.Time) error { l.cluster.PushPull(now, member); return nil })
+		},
 	})
 }
 

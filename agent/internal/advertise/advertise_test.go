@@ -1,6 +1,7 @@
 package advertise
 
 import (
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,14 +11,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"serf/agent/internal/hostaddr"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/swim"
 )
 
-// fakeAddr is an advertisedAddr whose host has the addresses in has.
+// fakeAddr is an advertisedAddr and its host, which has the addresses in has.
 type fakeAddr struct {
+	host
 	mu   sync.Mutex
 	addr netip.AddrPort
 	has  []netip.AddrPort
@@ -27,6 +30,23 @@ func (l *fakeAddr) set(has ...netip.AddrPort) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.has = has
+}
+
+func (l *fakeAddr) addrs() (hostaddr.List, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return onInterface(l.has...), nil
+}
+
+func (*fakeAddr) choose() netip.Addr                    { return netip.Addr{} }
+func (l *fakeAddr) track(netip.AddrPort) advertisedAddr { return l }
+
+// onInterface returns the addresses of a host that has only one interface.
+func onInterface(addrs ...netip.AddrPort) (list hostaddr.List) {
+	for _, a := range addrs {
+		list = append(list, hostaddr.Addr{Prefix: netip.PrefixFrom(a.Addr(), 24), Interface: &net.Interface{Name: "eth0", Flags: net.FlagUp}})
+	}
+	return list
 }
 
 func (l *fakeAddr) Addr() netip.AddrPort { return l.addr }
@@ -52,8 +72,9 @@ func TestNewHostAddressIsAnnounced(t *testing.T) {
 		announced.Store(addr(1))
 		l := &fakeAddr{addr: addr(1), has: []netip.AddrPort{addr(1)}}
 		changed := make(chan struct{})
-		f := follower{current: l, first: &firstChoice{isFinal: true}, log: log, announce: func(to netip.AddrPort) { announced.Store(to) }}
-		go f.run(t.Context(), changed)
+		c := NewChecker(Config{Enabled: true, Advertised: addr(1), Bound: anyAddr, Log: log, Announce: func(to netip.AddrPort) { announced.Store(to) }})
+		c.host = l
+		go c.newFollower().run(t.Context(), changed)
 		check := func(at netip.AddrPort, lines ...string) {
 			t.Helper()
 			<-time.After(3*addrCheckInterval + time.Second)
@@ -141,7 +162,7 @@ func TestAdvertiseWarningNamesTheRemedy(t *testing.T) {
 		{"no UDP behind NAT", "203.0.113.1:7946", "0.0.0.0:7946", true, false, ""},
 	} {
 		p := Path{advertised: netip.MustParseAddrPort(c.advertised), local: addr(1).Addr(), peer: addr(2)}
-		got := advertiseWarning(p, netip.MustParseAddrPort(c.bound), c.configured, c.responds)
+		got := advertiseWarning(p, netip.MustParseAddrPort(c.bound), c.configured, c.responds, nil)
 		if !strings.HasSuffix(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s: got %q, want one that ends with %q", c.name, got, c.want)
 		}
@@ -175,6 +196,18 @@ func TestPathIsTestedUntilItHasAResult(t *testing.T) {
 	}
 }
 
+var anyAddr = netip.MustParseAddrPort("0.0.0.0:7946")
+
 func addr(i int) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 7946)
+}
+
+func TestAdvertiseWarningOffersTheNetwork(t *testing.T) {
+	p := Path{advertised: bridge, local: leased.Addr(), peer: seed}
+	for _, configured := range []bool{false, true} {
+		got := advertiseWarning(p, anyAddr, configured, true, onInterface(leased))
+		if !strings.Contains(got, "-advertise=10.0.0.1:7946 (or -advertise=10.0.0.0/24") {
+			t.Errorf("configured: %v: got %q", configured, got)
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/health"
+	"serf/agent/internal/hostaddr"
 	"serf/agent/internal/netaddr"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
@@ -46,46 +47,64 @@ const (
 type Config struct {
 	Enabled    bool // the transport has real sockets; otherwise no path is tested
 	Configured bool // the operator has chosen the address
-	Bound      netip.AddrPort
+	// Within is the network in which the operator wants the address, if it is valid.
+	Within netip.Prefix
+	// Advertised is the address of the start, and Bound that of the sockets.
+	Advertised, Bound netip.AddrPort
 
 	ProbeTimeout, StreamTimeout time.Duration
 
 	Network diag.Network
+	// Announce changes the address of the local member.
+	Announce func(netip.AddrPort)
 	// AnnounceTo sends the alive message of this agent to an address.
 	AnnounceTo func(netip.AddrPort)
+	// Retire makes the members drop their record of this agent with a former address.
+	Retire func(former netip.AddrPort, incarnation uint32)
+	// NoClaimant is called when the address that claimed the local name was one of this agent.
+	NoClaimant func(netip.AddrPort)
+	// PushPull starts a push/pull with a member.
+	PushPull func(member string)
 
 	Views    *views.History
 	Failures *health.Failures
 	Log      *journal.Journal
 }
 
-// Checker holds the state of the tests.
+// Checker tests the advertised address, and holds the state of the package.
 type Checker struct {
-	cfg   Config
-	first firstChoice
+	cfg    Config
+	host   host
+	shared shared
 
-	mu      sync.Mutex
-	started int
-	done    []Path // that work or were logged, without their peers
+	findings  chan finding          // to the follower
+	suspected chan suspectedListing // to proveListings
+	newAddr   chan struct{}         // see NewAddr
+
+	mu          sync.Mutex
+	started     int
+	done        []Path // that work or were logged, without their peers
+	isReturning bool   // a path with isReturn is being tested
 }
 
 // NewChecker returns a Checker that has tested nothing.
 func NewChecker(cfg Config) *Checker {
-	isChosen := cfg.Enabled && !cfg.Configured && cfg.Bound.Addr().IsUnspecified()
-	return &Checker{cfg: cfg, first: firstChoice{
-		host: realHost{cfg.Bound}, isFinal: !isChosen, corrections: make(chan correction), newAddr: make(chan struct{}, 1),
-	}}
+	return &Checker{
+		cfg: cfg, host: realHost{cfg.Bound}, shared: shared{decider: newDecider(time.Now(), netaddr.Unmap(cfg.Advertised), &cfg)},
+		findings: make(chan finding), suspected: make(chan suspectedListing, 1), newAddr: make(chan struct{}, 1),
+	}
 }
 
 // NewAddr has a token when the host has got a better address than the one that the agent has
 // chosen, and no other host has reached that one. A join may succeed now.
-func (c *Checker) NewAddr() <-chan struct{} { return c.first.newAddr }
+func (c *Checker) NewAddr() <-chan struct{} { return c.newAddr }
 
 // Path is the path of a push/pull, as this agent sees it.
 type Path struct {
 	advertised netip.AddrPort
 	local      netip.Addr     // of the stream
 	peer       netip.AddrPort // where the peer receives packets; invalid if unknown
+	isReturn   bool           // see decider.mayReturnTo
 }
 
 func (p Path) withoutPeer() Path { return Path{advertised: p.advertised, local: p.local} }
@@ -94,6 +113,12 @@ func (p Path) withoutPeer() Path { return Path{advertised: p.advertised, local: 
 func (c *Checker) begin(p Path) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if p.isReturn {
+		// Earlier results say nothing now, and the occasion may come after months.
+		wasReturning := c.isReturning
+		c.isReturning = true
+		return !wasReturning
+	}
 	if c.started == reachTestsMax || slices.Contains(c.done, p.withoutPeer()) {
 		return false
 	}
@@ -116,24 +141,41 @@ func (c *Checker) finish(p Path) bool {
 // returns a path to Test. local is invalid without TCP. dialed reports that this agent has opened
 // the stream.
 func (c *Checker) NoteState(local netip.Addr, peer netip.AddrPort, state *swim.State, dialed bool) (p Path, mustTest bool) {
-	// Any push/pull can show that the first address is wrong. A seed only accepts joins, and these
-	// do not always show where their senders receive packets.
-	if !c.cfg.Enabled || !local.IsValid() || state == nil || (!state.Join && !c.first.isOpen()) {
+	if !c.cfg.Enabled || !local.IsValid() || state == nil {
 		return p, false
 	}
-	self := c.cfg.Views.Latest().Local
+	c.noteListing(netaddr.Unmap(peer), state.Members)
+	self, d := c.cfg.Views.Latest().Local, c.shared.get()
 	p = Path{advertised: netaddr.Unmap(self.Addr), local: local, peer: peer}
+	p.isReturn = d.corrected.IsValid() && local != p.advertised.Addr() && d.mayReturnTo(c.host.permanent(local))
 	if only := state.Members; state.Join && len(only) == 1 && only[0].Info.Name != self.Name && swim.SameAddr(only[0].Info.Addr, p.advertised) {
 		c.warnSharedAddr(only[0].Info.Name)
 	}
 	if !dialed && local == p.advertised.Addr() {
-		c.first.noteReached(peer.Addr())
+		c.noteReached(p.advertised, peer.Addr())
+	}
+	// Any push/pull can show that the first address is wrong. A seed only accepts joins, and these
+	// do not always show where their senders receive packets.
+	if !state.Join && !d.isProvisional && !p.isReturn {
+		return p, false
 	}
 	if !dialed {
 		p.peer = gossipAddr(p.peer.Addr(), state.Members)
 	}
 	onThisHost := p.peer.Addr().IsLoopback() || p.peer.Addr() == p.local
 	return p, p.peer.IsValid() && !onThisHost && c.begin(p)
+}
+
+// noteReached records that a member at the address peer has reached the address advertised.
+func (c *Checker) noteReached(advertised netip.AddrPort, peer netip.Addr) {
+	// A second agent on this host reaches all of its addresses.
+	if d := c.shared.get(); d.isFixed || d.isReached || isOnHost(localAddrs(c.host), peer) {
+		return
+	}
+	c.shared.decide(func(d *decider) decision {
+		d.onReached(advertised)
+		return decision{}
+	})
 }
 
 // gossipAddr returns where the member that has sent members from ip probably receives packets.
@@ -150,10 +192,14 @@ func gossipAddr(ip netip.Addr, members []swim.MemberState) netip.AddrPort {
 // Follow corrects that address. acked sends a ping and reports whether its ack has arrived. Test
 // can block until ctx ends.
 func (c *Checker) Test(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+	if p.isReturn {
+		c.testReturn(ctx, p, acked)
+		return
+	}
 	for {
-		changed := c.first.nextChange()
+		changed := c.shared.nextChange()
 		isUnreached := c.testOnce(ctx, p, acked)
-		if !isUnreached || !c.first.isOpen() {
+		if !isUnreached || !c.shared.get().isProvisional {
 			return
 		}
 		// A routing daemon may add the default route later. The result is outdated by then, because
@@ -162,9 +208,20 @@ func (c *Checker) Test(ctx context.Context, p Path, acked func(swim.PathTest) bo
 		case <-changed:
 		case <-ctx.Done():
 		}
-		if ctx.Err() != nil || !c.first.isOpen() {
+		if ctx.Err() != nil || !c.shared.get().isProvisional {
 			return
 		}
+	}
+}
+
+// testReturn is Test for a path with isReturn.
+func (c *Checker) testReturn(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+	c.judgeChoice(ctx, p, acked)
+	c.mu.Lock()
+	c.isReturning = false
+	c.mu.Unlock()
+	if c.current() != p.advertised {
+		c.cfg.AnnounceTo(p.peer)
 	}
 }
 
@@ -172,8 +229,8 @@ func (c *Checker) Test(ctx context.Context, p Path, acked func(swim.PathTest) bo
 func (c *Checker) testOnce(ctx context.Context, p Path, acked func(swim.PathTest) bool) (isUnreached bool) {
 	var wg sync.WaitGroup
 	isDirect := p.local == p.advertised.Addr()
-	if !isDirect && c.first.isOpen() {
-		wg.Go(func() { isUnreached = c.judgeFirstChoice(ctx, p, acked) })
+	if !isDirect && c.shared.get().isProvisional {
+		wg.Go(func() { isUnreached = c.judgeChoice(ctx, p, acked) })
 	}
 	arrives, controls := c.pingBothWays(ctx, p.peer, acked)
 	wg.Wait()
@@ -182,7 +239,7 @@ func (c *Checker) testOnce(ctx context.Context, p Path, acked func(swim.PathTest
 		p.advertised = current
 		c.testNewAddr(ctx, p, acked)
 	case arrives && isDirect:
-		c.first.noteReached(p.peer.Addr())
+		c.noteReached(p.advertised, p.peer.Addr())
 		c.finish(p)
 	case arrives:
 		c.finish(p)
@@ -195,7 +252,7 @@ func (c *Checker) testOnce(ctx context.Context, p Path, acked func(swim.PathTest
 // warn logs the remedy for a path on which no ack has arrived at the advertised address.
 func (c *Checker) warn(ctx context.Context, p Path, controls int32, acked func(swim.PathTest) bool) {
 	responds := controls >= reachControlsMin
-	text := advertiseWarning(p, c.cfg.Bound, c.cfg.Configured, responds)
+	text := advertiseWarning(p, c.cfg.Bound, c.cfg.Configured, responds, localAddrs(c.host))
 	if text == "" {
 		return
 	}
@@ -266,7 +323,7 @@ func (c *Checker) pingBothWays(ctx context.Context, peer netip.AddrPort, acked f
 // advertiseWarning returns the log line for a path on which no ack arrives at the advertised
 // address, or "" if nothing points to that address as the cause. responds reports that acks arrive
 // at the source address of packets.
-func advertiseWarning(p Path, bound netip.AddrPort, configured, responds bool) string {
+func advertiseWarning(p Path, bound netip.AddrPort, configured, responds bool, addrs hostaddr.List) string {
 	usable := netip.AddrPortFrom(transport.PermanentAddr(p.local), bound.Port())
 	fault := fmt.Sprintf("advertised address %v is not reachable from %v", p.advertised, p.peer.Addr())
 	route := fmt.Sprintf("%s, which this host reaches over %v; run serf doctor before a restart", fault, p.local)
@@ -283,9 +340,9 @@ func advertiseWarning(p Path, bound netip.AddrPort, configured, responds bool) s
 	}
 	if configured {
 		return fmt.Sprintf("%s; forward UDP and TCP from the advertised address to this host, "+
-			"or restart this agent with -advertise=%v", route, usable)
+			"or restart this agent with -advertise=%v%s", route, usable, addrs.OrNetwork(usable.Addr()))
 	}
-	return fmt.Sprintf("%s; restart this agent with -advertise=%v", route, usable)
+	return fmt.Sprintf("%s; restart this agent with -advertise=%v%s", route, usable, addrs.OrNetwork(usable.Addr()))
 }
 
 // NoteReturn warns if m has returned after a failure and has the address of this agent. A member
@@ -301,6 +358,7 @@ func (c *Checker) NoteReturn(m *eventbus.Member) {
 
 func (c *Checker) warnSharedAddr(member string) {
 	c.cfg.Log.PrintfLimited("shared address", journal.Warn, "agent",
-		"advertised address %v is also announced by %s; set -advertise on each host to an address at which the others reach it",
+		"advertised address %v is also announced by %s; set -advertise on each host to an address at which the others reach it, "+
+			"or to the network of these addresses",
 		c.current(), journal.QuoteUnprintable(member))
 }

@@ -13,19 +13,21 @@ import (
 	"serf/swim"
 )
 
-// witnessesMax limits the members that askMembers pings.
+// witnessesMax limits the members that askWitnesses pings.
 const witnessesMax = 8
 
-// judgeFirstChoice finds out whether the peer of p reaches the address that the agent has chosen at
-// its start, and requests a correction if no member does. The source address of p is another one.
-func (c *Checker) judgeFirstChoice(ctx context.Context, p Path, acked func(swim.PathTest) bool) (isUnreached bool) {
+// judgeChoice finds out whether the peer of p reaches the address that the agent has chosen, and
+// submits it as a finding if no member does. The source address of p is another one.
+func (c *Checker) judgeChoice(ctx context.Context, p Path, acked func(swim.PathTest) bool) (isUnreached bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	var others sync.WaitGroup
 	defer others.Wait()
 	defer cancel()
-	_, isReplaceable := c.first.replacement(p)
-	if isReplaceable {
-		others.Go(func() { c.askMembers(ctx, p, acked) })
+	source := c.host.permanent(p.local)
+	h, err := readHost(c.host, c.cfg.Within)
+	isReplaceable := err == nil && c.shared.get().mayCorrectTo(source, h)
+	if isReplaceable && !p.isReturn {
+		others.Go(func() { c.askWitnesses(ctx, p, acked) })
 	}
 	var hasFailed atomic.Bool
 	arrives, controls := c.pingBothWays(ctx, p.peer, func(t swim.PathTest) bool {
@@ -40,19 +42,16 @@ func (c *Checker) judgeFirstChoice(ctx context.Context, p Path, acked func(swim.
 		return arrives
 	})
 	if arrives {
-		c.first.noteReached(p.peer.Addr())
+		c.noteReached(p.advertised, p.peer.Addr())
 	}
 	if arrives || hasFailed.Load() || controls < reachControlsMin {
 		return false
 	}
 	if isReplaceable {
 		others.Wait()
-		request := correction{p, make(chan struct{})}
-		select {
-		case c.first.corrections <- request:
-			<-request.done
-		case <-ctx.Done():
-		}
+		c.submit(ctx, finding{peer: p.peer.Addr(), input: func(d *decider, h hostState) decision {
+			return d.onUnreached(p.advertised, source, h)
+		}})
 	}
 	return true
 }
@@ -95,9 +94,9 @@ func isAck(message []byte, sequence uint32) bool {
 	return err == nil && ack.Sequence == sequence
 }
 
-// askMembers finds out whether other members reach the advertised address. A VPN may bring a seed
+// askWitnesses finds out whether other members reach the advertised address. A VPN may bring a seed
 // that does not, together with members on the local network that do.
-func (c *Checker) askMembers(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+func (c *Checker) askWitnesses(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
 	select {
 	case <-time.After(reachDelay): // the agent merges the push/pull meanwhile
 	case <-ctx.Done():
@@ -106,23 +105,26 @@ func (c *Checker) askMembers(ctx context.Context, p Path, acked func(swim.PathTe
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, member := range c.witnesses(p) {
-		isNeighbor := c.first.host.source(member.Addr()) == p.advertised.Addr()
+		isNeighbor := c.host.source(member.Addr()) == p.advertised.Addr()
 		wg.Go(func() {
-			arrives, _ := c.pingBothWays(ctx, member, func(t swim.PathTest) bool {
-				switch {
-				case t.ReplyToSource:
-					return false // only the peer's acks at the source address count
-				case isNeighbor:
+			arrives := c.reaches(ctx, member, func(t swim.PathTest) bool {
+				if isNeighbor {
 					return acked(t) // the source address is the advertised one
 				}
 				arrives, _ := c.ackedAt(ctx, p.advertised, t) // the host may have no route there
 				return arrives
 			})
 			if arrives {
-				c.first.noteReached(member.Addr())
+				c.noteReached(p.advertised, member.Addr())
 			}
 		})
 	}
+}
+
+// reaches is pingBothWays without the pings whose acks are requested at the source address.
+func (c *Checker) reaches(ctx context.Context, peer netip.AddrPort, acked func(swim.PathTest) bool) bool {
+	arrives, _ := c.pingBothWays(ctx, peer, func(t swim.PathTest) bool { return !t.ReplyToSource && acked(t) })
+	return arrives
 }
 
 // witnesses returns the addresses of some members on other hosts, except the peer of p. Those in
@@ -133,14 +135,15 @@ func (c *Checker) witnesses(p Path) (chosen []netip.AddrPort) {
 		switch ip := m.Addr.Addr(); {
 		case !views.IsPresent(m) || m.Addr == p.peer || ip == p.advertised.Addr():
 			// It cannot respond, is pinged anyway, or has made the same choice on its own host.
-		case c.first.host.source(ip) == p.advertised.Addr():
+		case c.host.source(ip) == p.advertised.Addr():
 			neighbors = append(neighbors, m.Addr)
 		default:
 			others = append(others, m.Addr)
 		}
 	}
+	addrs := localAddrs(c.host)
 	for _, member := range slices.Concat(neighbors, others) {
-		if len(chosen) < witnessesMax && !c.first.host.has(member.Addr()) {
+		if len(chosen) < witnessesMax && !isOnHost(addrs, member.Addr()) {
 			chosen = append(chosen, member)
 		}
 	}

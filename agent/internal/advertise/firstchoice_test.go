@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/agent/internal/hostaddr"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/eventbus"
@@ -45,18 +46,19 @@ func newBoot(t *testing.T, changes ...func(*Config)) *boot {
 	cfg := Config{
 		Enabled: true, Bound: netip.MustParseAddrPort("0.0.0.0:7946"), Views: new(views.History), Log: journal.New(journal.Options{}),
 		Network: b, AnnounceTo: func(peer netip.AddrPort) { b.set(func() { b.informed = append(b.informed, peer) }) },
+		Advertised: bridge, PushPull: func(string) {}, Announce: func(to netip.AddrPort) {
+			b.set(func() { b.announced = append(b.announced, to) })
+			b.publish(to)
+		},
 	}
 	for _, change := range changes {
 		change(&cfg)
 	}
 	b.Checker = NewChecker(cfg)
-	b.first.host = b
+	b.host = b
 	b.publish(bridge)
-	f := follower{current: fixedAddr(bridge), first: &b.first, log: cfg.Log, announce: func(to netip.AddrPort) {
-		b.set(func() { b.announced = append(b.announced, to) })
-		b.publish(to)
-	}}
-	go f.run(t.Context(), nil)
+	go b.newFollower().run(t.Context(), nil)
+	synctest.Wait()
 	return b
 }
 
@@ -83,9 +85,9 @@ func (b *boot) choose() (choice netip.Addr) {
 	return choice
 }
 
-func (*boot) track(addr netip.AddrPort) advertisedAddr { return fixedAddr(addr) }
-func (*boot) has(ip netip.Addr) bool                   { return ip == leased.Addr() || ip == bridge.Addr() }
-func (*boot) permanent(ip netip.Addr) netip.Addr       { return ip }
+func (*boot) track(netip.AddrPort) advertisedAddr { return nil }
+func (*boot) addrs() (hostaddr.List, error)       { return onInterface(leased, bridge), nil }
+func (*boot) permanent(ip netip.Addr) netip.Addr  { return ip }
 
 func (*boot) source(ip netip.Addr) netip.Addr {
 	if netip.PrefixFrom(bridge.Addr(), 16).Contains(ip) {

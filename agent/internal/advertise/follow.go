@@ -1,16 +1,16 @@
-// Package advertise watches the address that an agent announces. It follows changes of the host's
-// addresses, and corrects the address or warns if members cannot reach it. Its state is the paths
-// that were tested. It sends nothing itself, and does not know the event loop.
 package advertise
 
 import (
 	"context"
+	"math/rand/v2"
 	"net/netip"
+	"sync"
 	"time"
 
 	"serf/agent/internal/addrwatch"
+	"serf/agent/internal/hostaddr"
+	"serf/agent/internal/views"
 	"serf/agent/journal"
-	"serf/transport"
 )
 
 const (
@@ -20,132 +20,225 @@ const (
 	// addrSettleTime is the time between a reported change and the check. Several addresses often
 	// change together.
 	addrSettleTime = 500 * time.Millisecond
+	// askedMax is the number of members that get a push/pull for decision.asksMembers, and
+	// askInterval the time before each push/pull. Members may differ in what they list.
+	askedMax, askInterval = 8, time.Second
 )
 
-// advertisedAddr tracks the address at which other members reach this agent. It is implemented by
-// *transport.AdvertisedAddr.
-type advertisedAddr interface {
-	Addr() netip.AddrPort
-	Lost() bool
-	Reselect() bool
-}
-
-// fixedAddr is an advertisedAddr whose loss is not followed.
-type fixedAddr netip.AddrPort
-
-func (a fixedAddr) Addr() netip.AddrPort { return netip.AddrPort(a) }
-func (fixedAddr) Lost() bool             { return false }
-func (fixedAddr) Reselect() bool         { return false }
-
-// Follow calls announce with a new address when the host has lost the old one, or when the tests
-// show that the agent has chosen its address too early. It returns when ctx ends, or immediately if
-// the address cannot change.
-func (c *Checker) Follow(ctx context.Context, announce func(netip.AddrPort)) {
-	if !c.cfg.Enabled || c.cfg.Configured {
-		return
-	}
-	f := follower{first: &c.first, log: c.cfg.Log, announce: announce}
-	f.current = c.first.host.track(c.cfg.Views.Latest().Local.Addr)
-	if _, isFixed := f.current.(fixedAddr); isFixed && !c.first.isOpen() {
+// Follow keeps the advertised address right, and the members in agreement with it. It returns when
+// ctx ends, or immediately if the transport has no sockets.
+func (c *Checker) Follow(ctx context.Context) {
+	if !c.cfg.Enabled {
 		return
 	}
 	var changed <-chan struct{}
-	if w, err := addrwatch.New(); err == nil {
-		defer w.Close()
-		changed = w.C
+	f := c.newFollower()
+	if f.watchesHost {
+		if w, err := addrwatch.New(); err == nil {
+			defer w.Close()
+			changed = w.C
+		}
 	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { c.proveListings(ctx) })
 	f.run(ctx, changed)
 }
 
-// follower owns the advertised address.
+// finding is evidence from the network, as an input of the decider.
+type finding struct {
+	input func(*decider, hostState) decision
+	// peer has not reached the advertised address, or listing is the evidence.
+	peer    netip.Addr
+	listing listing
+	done    chan struct{} // closed when the decision has been carried out
+}
+
+// submit passes f to the follower, and waits until that has acted.
+func (c *Checker) submit(ctx context.Context, f finding) {
+	f.done = make(chan struct{})
+	select {
+	case c.findings <- f:
+		<-f.done
+	case <-ctx.Done():
+	}
+}
+
+// follower passes the state of the host and the findings to the decider, and carries out its
+// decisions. Only one goroutine uses it, so that addresses are announced in the right order.
 type follower struct {
-	current   advertisedAddr
-	isMissing bool // the loss of current has been logged
-	first     *firstChoice
-	log       *journal.Journal
-	announce  func(netip.AddrPort)
+	cfg      *Config
+	host     host
+	shared   *shared
+	findings <-chan finding
+	newAddr  chan<- struct{} // see Checker.NewAddr
+
+	watchesHost bool
+	tracked     advertisedAddr // nil unless it can find a successor
+	choice      netip.Addr     // of a new start, at the last check
+
+	toAsk   []string // names of members
+	nextAsk <-chan time.Time
+}
+
+func (c *Checker) newFollower() *follower {
+	d := c.shared.get()
+	f := &follower{cfg: &c.cfg, host: c.host, shared: &c.shared, findings: c.findings, newAddr: c.newAddr, choice: d.addr.Addr()}
+	f.track(d.addr)
+	// A configured address may belong to a NAT device, and 127.0.0.1 is never lost.
+	f.watchesHost = !d.isFixed || f.tracked != nil
+	return f
+}
+
+func (f *follower) track(addr netip.AddrPort) {
+	if !f.cfg.Configured && (!f.cfg.Within.IsValid() || !f.cfg.Bound.Addr().IsUnspecified()) {
+		f.tracked = f.host.track(addr)
+	}
 }
 
 // run implements Follow. changed receives a value when the addresses of the host have changed,
 // and is nil if the system does not report that. If a whole network is renumbered, each agent must
 // announce its new address before the other hosts change theirs, or the members lose each other.
 func (f *follower) run(ctx context.Context, changed <-chan struct{}) {
-	ticker := time.NewTicker(addrCheckInterval)
-	defer ticker.Stop()
-	for chosen := f.current.Addr().Addr(); ; {
+	var ticks <-chan time.Time
+	if f.watchesHost {
+		ticker := time.NewTicker(addrCheckInterval)
+		defer ticker.Stop()
+		ticks = ticker.C
+		f.checkHost()
+	}
+	for {
 		select {
-		case <-ticker.C:
-		case c := <-f.first.corrections:
-			f.correct(c.Path)
-			close(c.done)
-			continue
+		case <-ticks:
+			f.checkHost()
 		case <-changed:
 			select {
 			case <-time.After(addrSettleTime):
+				f.checkHost()
 			case <-ctx.Done():
-				return
 			}
+		case found := <-f.findings:
+			f.weigh(found)
+			close(found.done)
+		case <-f.nextAsk:
+			f.askNext()
 		case <-ctx.Done():
 			return
 		}
-		chosen = f.first.compareChoice(chosen)
-		f.replaceLost()
 	}
 }
 
-// correct replaces the address of the start by the source address of p, if that is allowed.
-func (f *follower) correct(p Path) {
-	addr, isFound := f.first.replacement(p)
-	if !isFound {
-		return
+// checkHost reads the host, and acts if its addresses have changed.
+func (f *follower) checkHost() {
+	h, err := readHost(f.host, f.cfg.Within)
+	if err != nil {
+		return // that is no sign of a loss
 	}
-	f.first.close()
-	f.log.Printf(journal.Warn, "agent", "advertised address changed to %v (was %v, which is not reachable from %v), announcing it to the cluster",
-		addr.Addr(), f.current.Addr().Addr(), p.peer.Addr())
-	f.current, f.isMissing = f.first.host.track(addr), false
-	f.announce(addr)
+	d := f.shared.get()
+	if d.isProvisional && h.choice != f.choice {
+		f.choice = h.choice
+		f.shared.noteNewChoice()
+		select {
+		case f.newAddr <- struct{}{}:
+		default:
+		}
+	}
+	// Lost must also see the end of a loss, because it measures how long the address is missing.
+	mayBeLost := !h.addrs.Has(d.addr.Addr()) || !d.lostAt.IsZero()
+	if mayBeLost && f.tracked != nil && f.tracked.Lost() && f.tracked.Reselect() {
+		h.successor = f.tracked.Addr().Addr().Unmap()
+	}
+	result := f.shared.decide(func(d *decider) decision { return d.onHost(time.Now(), h) })
+	if h.successor.IsValid() && result.action != replaceLost {
+		f.track(d.addr) // the host has changed between the two reads
+	}
+	f.carryOut(result, h, finding{})
 }
 
-// replaceLost replaces an address that the host no longer has.
-func (f *follower) replaceLost() {
-	old := f.current.Addr()
-	lost := f.current.Lost()
-	replaced := false
-	if lost {
-		replaced = f.current.Reselect()
+// weigh acts on a finding.
+func (f *follower) weigh(found finding) {
+	h, err := readHost(f.host, f.cfg.Within)
+	if err != nil {
+		return // a later push/pull brings the finding again
 	}
-	switch {
-	case !lost && f.isMissing:
-		f.log.Printf(journal.Info, "agent", "host address %v is available again", old.Addr())
-		f.isMissing = false
-	case replaced:
-		addr := f.current.Addr()
-		f.first.close()
-		f.log.Printf(journal.Warn, "agent",
-			"host address changed to %v (was %v), announcing it to the cluster", addr.Addr(), old.Addr())
-		f.announce(addr)
-		f.isMissing = false
-	case lost && !f.isMissing:
-		f.log.Printf(journal.Warn, "agent", "host no longer has the advertised address %v", old.Addr())
-		f.isMissing = true
-	}
-}
-
-// WarnPublic warns if hosts outside the local network may reach this agent. configured reports
-// whether the operator has chosen the advertised address.
-func WarnPublic(log *journal.Journal, bound, advertised netip.Addr, configured, encrypted bool) {
-	if bound == netip.IPv4Unspecified() && !configured && isPublic(advertised) {
-		log.Printf(journal.Warn, "agent", "this host has only public addresses: members reach this agent at %v "+
-			"(-advertise or -bind chooses another address)", advertised)
-	}
-	if bound.IsUnspecified() {
-		bound = advertised
-	}
-	if isPublic(bound) && !encrypted {
-		log.Printf(journal.Warn, "memberlist", "Binding to public address without encryption!")
+	result := f.shared.decide(func(d *decider) decision { return found.input(d, h) })
+	f.carryOut(result, h, found)
+	if result.action == correct || result.action == yield {
+		f.track(f.shared.get().addr)
+		f.checkHost()
 	}
 }
 
-func isPublic(addr netip.Addr) bool {
-	return addr.IsGlobalUnicast() && !transport.IsPrivate(addr.Unmap())
+// carryOut logs and announces what the decider has decided because of h or found.
+func (f *follower) carryOut(result decision, h hostState, found finding) {
+	addr, old, listed := f.shared.get().addr, result.old.Addr(), found.listing.addr
+	warn := func(format string, args ...any) { f.cfg.Log.Printf(journal.Warn, "agent", format, args...) }
+	switch result.action {
+	case replaceLost:
+		warn("host address changed to %v (was %v), announcing it to the cluster", addr.Addr(), old)
+		f.cfg.Announce(addr)
+	case correct:
+		warn("advertised address changed to %v (was %v, which is not reachable from %v), announcing it to the cluster",
+			addr.Addr(), old, found.peer)
+		f.cfg.Announce(addr)
+	case yield:
+		warn("advertised address changed to %v (was %v), where members still reach this agent; "+
+			"to move the agent, run serf leave and start it again", addr.Addr(), old)
+		f.cfg.Announce(addr)
+		f.cfg.NoClaimant(listed)
+	case retire:
+		warn("members list this agent at its former address %v; they will see it leave, and join at %v", listed, addr)
+		f.cfg.Retire(listed, found.listing.incarnation)
+		f.cfg.NoClaimant(listed)
+	case logDisagree:
+		f.cfg.Log.PrintfLimited("listed elsewhere", journal.Warn, "agent",
+			"members list this agent at its former address %v and ignore its tags, because none is known to reach %v; "+
+				"restart this agent with -advertise=%[1]v%[3]s, or run serf leave and start it again if %[2]v is right",
+			listed, addr, h.addrs.OrNetwork(listed.Addr()))
+	case logMissing:
+		warn("host no longer has the advertised address %v", old)
+	case logPresent:
+		f.cfg.Log.Printf(journal.Info, "agent", "host address %v is available again", old)
+	case logRestart:
+		warn("a restart would advertise %v instead of %v, where members reach this agent; "+
+			`to keep the address, add "advertise": %q to the configuration`, h.choice, old, keepingValue(h.addrs, addr, f.cfg.Bound))
+	}
+	if result.asksMembers {
+		f.askMembers(h.addrs)
+	}
+}
+
+// keepingValue returns the value of the setting advertise with which a start announces addr.
+func keepingValue(addrs hostaddr.List, addr, bound netip.AddrPort) string {
+	if addr.Port() != bound.Port() {
+		return addr.String() // a network means the bound port
+	}
+	return addrs.Value(addr)
+}
+
+// askMembers plans push/pulls with random members. Those on this host come last, because they reach
+// all of its addresses.
+func (f *follower) askMembers(addrs hostaddr.List) {
+	view := f.cfg.Views.Latest()
+	var remote, local []string
+	for _, i := range rand.Perm(len(view.Members)) {
+		switch m := view.Members[i]; {
+		case !views.IsPresent(m) || m.Name == view.Local.Name || len(remote) == askedMax:
+			// A push/pull with this member is impossible, or not needed.
+		case isOnHost(addrs, m.Addr.Addr()):
+			local = append(local, m.Name)
+		default:
+			remote = append(remote, m.Name)
+		}
+	}
+	f.toAsk = append(remote, local[:min(len(local), askedMax-len(remote))]...)
+	f.nextAsk = time.After(askInterval)
+}
+
+// askNext starts the next push/pull of askMembers.
+func (f *follower) askNext() {
+	if len(f.toAsk) > 0 {
+		f.cfg.PushPull(f.toAsk[0])
+		f.toAsk, f.nextAsk = f.toAsk[1:], time.After(askInterval)
+	}
 }

@@ -3,27 +3,64 @@ package advertise
 import (
 	"net"
 	"net/netip"
-	"slices"
 
+	"serf/agent/internal/hostaddr"
 	"serf/transport"
 )
 
 // host answers questions about the addresses and routes of this host. It sends nothing.
 type host interface {
-	// choose returns the address that a new start would advertise. It is invalid if there is none.
+	// addrs returns the addresses of all interfaces.
+	addrs() (hostaddr.List, error)
+	// choose returns the address that a new start without a network would advertise. It is invalid
+	// if there is none.
 	choose() netip.Addr
-	// track returns the advertisedAddr for addr.
+	// track returns the advertisedAddr for addr, or nil if addr is on a loopback interface.
 	track(addr netip.AddrPort) advertisedAddr
-	// has reports whether ip is an address of this host.
-	has(ip netip.Addr) bool
 	// source returns the source address of packets to ip. It is invalid without a route.
 	source(ip netip.Addr) netip.Addr
 	// permanent returns ip, or the permanent address for a temporary IPv6 address.
 	permanent(ip netip.Addr) netip.Addr
 }
 
+// advertisedAddr finds the successor of an address that the agent has chosen without a network. It
+// is implemented by *transport.AdvertisedAddr.
+type advertisedAddr interface {
+	Addr() netip.AddrPort
+	Lost() bool
+	Reselect() bool
+}
+
+// readHost returns the state of h without a successor. within is Config.Within.
+func readHost(h host, within netip.Prefix) (hostState, error) {
+	addrs, err := h.addrs()
+	if err != nil {
+		return hostState{}, err
+	}
+	state := hostState{addrs: addrs}
+	if !within.IsValid() {
+		state.choice = h.choose()
+	} else if match, err := addrs.InNetwork(within); err == nil {
+		state.choice = match.IP()
+	}
+	return state, nil
+}
+
+// localAddrs returns the addresses of h. If they are unknown, each peer counts as another host.
+func localAddrs(h host) hostaddr.List {
+	addrs, _ := h.addrs()
+	return addrs
+}
+
+// isOnHost reports whether a peer at ip runs on the host with these addresses.
+func isOnHost(addrs hostaddr.List, ip netip.Addr) bool {
+	return ip.IsLoopback() || ip.IsUnspecified() || addrs.Has(ip)
+}
+
 // realHost is the host of a transport with real sockets.
 type realHost struct{ bound netip.AddrPort }
+
+func (realHost) addrs() (hostaddr.List, error) { return hostaddr.Read() }
 
 func (h realHost) choose() netip.Addr {
 	addr, _ := transport.AdvertiseAddr(h.bound) // invalid after an error
@@ -33,17 +70,9 @@ func (h realHost) choose() netip.Addr {
 func (h realHost) track(addr netip.AddrPort) advertisedAddr {
 	tracked, err := transport.FindAdvertisedAddr(h.bound, addr)
 	if err != nil {
-		return fixedAddr(addr) // it is on a loopback interface
+		return nil
 	}
 	return tracked
-}
-
-func (realHost) has(ip netip.Addr) bool {
-	addrs, _ := net.InterfaceAddrs() // if they are unknown, a peer counts as another host
-	return ip.IsLoopback() || slices.ContainsFunc(addrs, func(addr net.Addr) bool {
-		network, isIP := addr.(*net.IPNet)
-		return isIP && network.IP.Equal(ip.AsSlice())
-	})
 }
 
 func (realHost) source(ip netip.Addr) netip.Addr {

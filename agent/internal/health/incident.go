@@ -184,6 +184,13 @@ func (i *Incidents) NoteConflict(e *swim.Event) {
 	})
 }
 
+// ForgetConflict removes the conflict in which claimant has claimed name, if it is stored.
+func (i *Incidents) ForgetConflict(name string, claimant netip.AddrPort) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.conflicts = slices.DeleteFunc(i.conflicts, func(c Conflict) bool { return c.Name == name && c.Claimant == claimant })
+}
+
 // NoteLimits notes the names of limits that were reached.
 func (i *Incidents) NoteLimits(names []string, now time.Time) {
 	i.mu.Lock()

@@ -33,6 +33,8 @@ type Sources struct {
 	Incidents *health.Incidents
 	Lost      *health.Lost
 	Snapshot  *snapfile.File // may be nil
+	// AddAddrFacts adds the facts about the advertised address. It may be nil.
+	AddAddrFacts func(*diag.Facts)
 	// AskForKeys adds the keys of the members that respond to one query.
 	AskForKeys func(context.Context, keystore.Rings) error
 }
@@ -90,6 +92,9 @@ func (x *Inspector) Facts() diag.Facts {
 		f.SnapshotReplacedAt, f.SnapshotErr = x.from.Snapshot.Trouble()
 	}
 	x.from.Incidents.AddTo(&f)
+	if x.from.AddAddrFacts != nil {
+		x.from.AddAddrFacts(&f)
+	}
 	return f
 }
 

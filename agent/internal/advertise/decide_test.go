@@ -1,0 +1,319 @@
+package advertise
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/agent/internal/hostaddr"
+)
+
+// A history is a list of inputs of the decider, one in each line. The expected decision follows
+// "=>": the action, the new address if it changes, and "ask" for asksMembers. Without "=>", nothing
+// may happen. The inputs are:
+//
+//	host ADDR...       the addresses of the host; a start would choose the first one, and "+"
+//	                   marks the successor that package transport offers
+//	unnoticed ADDR...  the same, but the decider sees them only with the next finding
+//	wait DURATION      time passes
+//	reached            another host has reached the advertised address
+//	unreached IP       a peer reaches only this source address
+//	listed IP          a listing; "confirmed" follows if acks arrive at the advertised address
+var histories = []struct{ name, setting, start, inputs string }{
+	{"new lease", "", "10.9.0.3", `
+		host own
+		host => logMissing
+		host
+		host own => logPresent
+		host +lease => replaceLost 10.9.0.7`},
+	{"late lease", "", "172.17.0.1", `
+		host docker
+		unreached 10.9.0.3
+		host own docker
+		unreached 10.9.0.3 => correct 10.9.0.3
+		host own docker => keep ask`},
+	{"VPN after the address was reached", "", "10.9.0.3", `
+		reached
+		host vpn own => logRestart
+		unreached 100.64.0.2`},
+	{"no correction after a loss", "", "10.9.0.3", `
+		host +lease => replaceLost 10.9.0.7
+		host vpn lease
+		unreached 100.64.0.2`},
+
+	{"tunnel is removed", "", "203.0.113.3", `
+		host vpn public
+		unreached 100.64.0.2 => correct 100.64.0.2
+		host public => logMissing ask
+		unreached 203.0.113.3 => correct 203.0.113.3`},
+	{"tunnel is away for a while", "", "203.0.113.3", `
+		host vpn public
+		unreached 100.64.0.2 => correct 100.64.0.2
+		host public => logMissing ask
+		wait 1h
+		host vpn public => logPresent ask
+		unreached 203.0.113.3`},
+	{"container does not pull its host back", "", "172.17.0.1", `
+		host own docker
+		unreached 10.9.0.3 => correct 10.9.0.3
+		host docker own => logRestart ask
+		unreached 172.17.0.1`},
+	{"corrected address returns before the next check", "", "172.17.0.1", `
+		host own docker
+		unreached 10.9.0.3 => correct 10.9.0.3
+		host docker => logMissing ask
+		unnoticed docker own
+		unreached 172.17.0.1`},
+	{"container does not keep its host", "", "172.17.0.1", `
+		host own docker
+		unreached 10.9.0.3 => correct 10.9.0.3
+		host docker => logMissing ask
+		unreached 172.17.0.1 => correct 172.17.0.1
+		wait 1h
+		host own docker => logRestart ask
+		unreached 10.9.0.3 => correct 10.9.0.3`},
+	{"members still list the corrected address", "", "172.17.0.1", `
+		host own docker
+		unreached 10.9.0.3 => correct 10.9.0.3
+		host docker => logMissing ask
+		unreached 172.17.0.1 => correct 172.17.0.1
+		wait 1h
+		unnoticed own docker
+		listed 10.9.0.3 confirmed => yield 10.9.0.3`},
+	{"the way back leads only to the first address", "", "203.0.113.3", `
+		host vpn public
+		unreached 100.64.0.2 => correct 100.64.0.2
+		host docker public => logMissing ask
+		unreached 172.17.0.1`},
+
+	{"lapse with an alias", "", "10.9.0.3", `
+		wait 1h
+		host +alias => replaceLost 10.9.0.100
+		host own alias => keep ask
+		listed 10.9.0.3 => yield 10.9.0.3
+		listed 10.9.0.3`},
+	{"member returns after the agent has moved", "", "10.9.0.3", `
+		host +alias => replaceLost 10.9.0.100
+		reached
+		wait 61s
+		host alias own => keep ask
+		listed 10.9.0.3 => logDisagree
+		listed 10.9.0.3 confirmed => retire ask`},
+	{"members differ", "", "10.9.0.3", `
+		host +alias => replaceLost 10.9.0.100
+		host own alias => keep ask
+		listed 10.9.0.3 => yield 10.9.0.3
+		listed 10.9.0.100 confirmed => retire ask`},
+	{"crash after Docker was installed", "", "172.17.0.1", `
+		host docker public
+		wait 59s
+		listed 203.0.113.3 confirmed => yield 203.0.113.3
+		host docker public => logRestart ask
+		unreached 172.17.0.1`},
+	{"late push/pull after that crash", "", "172.17.0.1", `
+		host docker public
+		wait 1h
+		listed 203.0.113.3 => yield 203.0.113.3`},
+	{"listed at an address of a NAT device", "", "10.9.0.3", `
+		host own
+		listed 198.51.100.9 => logDisagree
+		listed 198.51.100.9 confirmed => retire ask`},
+	{"listed at a loopback address", "", "10.9.0.3", `
+		host own localhost
+		listed 127.0.0.1 confirmed => retire ask`},
+	{"listed at another port", "", "10.9.0.3", `
+		host own alias
+		listed 10.9.0.100:8000 confirmed => retire ask`},
+	{"bound to IPv6 now", "bind [::]", "fd00::3", `
+		host ipv6 own
+		listed 10.9.0.3 confirmed => retire ask`},
+
+	{"restart with another address", "address", "10.9.0.100", `
+		unnoticed own alias
+		listed 10.9.0.3 => retire ask
+		wait 19s
+		listed 10.9.0.3
+		wait 1s
+		listed 10.9.0.3 => retire ask`},
+	{"mistyped address", "address", "10.9.9.3", `
+		unnoticed own
+		listed 10.9.0.3 => logDisagree`},
+	{"address of a NAT device", "address", "198.51.100.9", `
+		unnoticed own
+		listed 10.9.0.3 confirmed => retire ask`},
+	{"configured address is unreachable", "address", "172.17.0.1", `
+		unnoticed own docker
+		unreached 10.9.0.3`},
+	{"bound address is lost", "bind 10.9.0.3", "10.9.0.3", `
+		host +lease => logMissing`},
+
+	{"new lease in the network", "10.9.0.0/24", "10.9.0.3", `
+		host docker own
+		host +docker => logMissing
+		wait 1h
+		host +docker
+		host docker lease => replaceLost 10.9.0.7`},
+	{"network moves to another interface", "10.9.0.0/24", "10.9.0.3", `
+		host own
+		host bond => logMissing
+		wait 5s
+		host bond => replaceLost 10.9.0.8`},
+	{"no successor on a loopback interface", "10.9.0.0/24", "10.9.0.3", `
+		host shared => logMissing
+		wait 1h
+		host shared`},
+	{"two successors", "10.9.0.0/24", "10.9.0.3", `
+		host own
+		host lease bond => logMissing
+		wait 1h
+		host lease bond`},
+	{"late lease beside a shared address", "10.9.0.0/24", "10.9.0.200", `
+		host own shared
+		unreached 10.9.0.3 => correct 10.9.0.3`},
+	{"no correction out of the network", "10.9.0.0/24", "10.9.0.3", `
+		host vpn own
+		unreached 100.64.0.2`},
+	{"no yield out of the network", "10.9.0.0/24", "10.9.0.3", `
+		host own public
+		listed 203.0.113.3 => retire ask`},
+	{"yield in the network", "10.9.0.0/24", "10.9.0.3", `
+		host own alias
+		host alias => replaceLost 10.9.0.100
+		host own alias => keep ask
+		listed 10.9.0.3 => yield 10.9.0.3`},
+
+	{"Docker is installed and removed", "", "10.9.0.3", `
+		host docker own
+		reached
+		host docker own => logRestart
+		host docker own
+		host own
+		host docker own => logRestart`},
+	{"Docker is installed on a host with a network", "10.9.0.0/24", "10.9.0.3", `
+		reached
+		host docker own`},
+}
+
+// hostAddrs are the addresses in histories, with their interfaces.
+var hostAddrs = map[string]string{
+	"own": "10.9.0.3/24 eth1", "lease": "10.9.0.7/24 eth1", "alias": "10.9.0.100/32 eth1", "bond": "10.9.0.8/24 bond0",
+	"public": "203.0.113.3/24 eth0", "docker": "172.17.0.1/16 docker0", "vpn": "100.64.0.2/24 wg0", "ipv6": "fd00::3/64 eth1",
+	"shared": "10.9.0.200/32 lo", "localhost": "127.0.0.1/8 lo",
+}
+
+var actionNames = map[action]string{
+	keep: "keep", replaceLost: "replaceLost", correct: "correct", yield: "yield", retire: "retire",
+	logMissing: "logMissing", logPresent: "logPresent", logRestart: "logRestart", logDisagree: "logDisagree",
+}
+
+func hostWith(names []string) (h hostState) {
+	for i, name := range names {
+		prefix, device, _ := strings.Cut(hostAddrs[strings.TrimPrefix(name, "+")], " ")
+		a := hostaddr.Addr{Prefix: netip.MustParsePrefix(prefix), Interface: &net.Interface{Index: i, Name: device, Flags: net.FlagUp}}
+		if device == "lo" {
+			a.Interface.Flags |= net.FlagLoopback
+		}
+		for _, other := range h.addrs {
+			if other.Interface.Name == device {
+				a.Interface = other.Interface
+			}
+		}
+		if i == 0 {
+			h.choice = a.IP()
+		}
+		if name[0] == '+' {
+			h.successor = a.IP()
+		}
+		h.addrs = append(h.addrs, a)
+	}
+	return h
+}
+
+func withPort(text string) netip.AddrPort {
+	if ip, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
+		return netip.AddrPortFrom(ip, 7946)
+	}
+	return netip.MustParseAddrPort(text)
+}
+
+// replay passes the inputs of a history to a decider.
+type replay struct {
+	decider
+	now  time.Time
+	host hostState
+}
+
+func (r *replay) input(t *testing.T, verb string, args []string) decision {
+	switch verb {
+	case "host":
+		r.host = hostWith(args)
+		return r.onHost(r.now, r.host)
+	case "unreached":
+		return r.onUnreached(r.addr, netip.MustParseAddr(args[0]), r.host)
+	case "listed":
+		l := listing{addr: withPort(args[0])}
+		if len(args) > 1 && r.needsConfirmation(r.now, l.addr, r.host) {
+			l.confirmed = r.addr
+		}
+		return r.onListing(r.now, l, r.host)
+	case "unnoticed":
+		r.host = hostWith(args)
+	case "reached":
+		r.onReached(r.addr)
+	case "wait":
+		d, err := time.ParseDuration(args[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.now = r.now.Add(d)
+	default:
+		t.Fatalf("unknown input %q", verb)
+	}
+	return decision{}
+}
+
+func TestHistoriesOfTheAddress(t *testing.T) {
+	for _, history := range histories {
+		t.Run(history.name, func(t *testing.T) {
+			cfg := Config{Enabled: true, Bound: anyAddr, Configured: history.setting == "address"}
+			cfg.Within, _ = netip.ParsePrefix(history.setting)
+			if bound, isBound := strings.CutPrefix(history.setting, "bind "); isBound {
+				cfg.Bound = withPort(bound)
+			}
+			r := replay{now: time.Unix(1e9, 0)}
+			r.decider = newDecider(r.now, withPort(history.start), &cfg)
+			for line := range strings.Lines(strings.TrimSpace(history.inputs)) {
+				input, want, hasResult := strings.Cut(strings.TrimSpace(line), " => ")
+				if !hasResult {
+					want = "keep"
+				}
+				before, words := r.addr, strings.Fields(input)
+				result := r.input(t, words[0], words[1:])
+				got := actionNames[result.action]
+				if r.addr != before {
+					got += fmt.Sprint(" ", r.addr.Addr())
+				}
+				if result.asksMembers {
+					got += " ask"
+				}
+				if got != want {
+					t.Fatalf("%s: got %q, want %q", input, got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestEvidenceAboutAFormerAddressDoesNotCount(t *testing.T) {
+	now, own := time.Unix(1e9, 0), withPort("10.9.0.3")
+	d := newDecider(now, own, &Config{Enabled: true, Bound: anyAddr})
+	d.onHost(now, hostWith([]string{"+lease"}))
+	d.onReached(own)
+	result := d.onListing(now, listing{addr: withPort("198.51.100.9"), confirmed: own}, hostWith([]string{"lease"}))
+	if d.isReached || result.action != logDisagree {
+		t.Errorf("reached: %v, action %s", d.isReached, actionNames[result.action])
+	}
+}

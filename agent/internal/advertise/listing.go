@@ -1,0 +1,233 @@
+package advertise
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/internal/netaddr"
+	"serf/agent/internal/views"
+	"serf/membership"
+	"serf/swim"
+)
+
+// If a push/pull lists this agent's name at another address, either a second agent has that name,
+// or the address is a former one that still leads here. This file finds out which. Only the second
+// case becomes a listing for the decider; a name conflict is left to the vote of the members.
+
+const (
+	// helpersMax is the number of members that are asked to ping the listed address.
+	helpersMax = 4
+	// listingRounds is how often they are asked at most.
+	listingRounds = 8
+	// arrivalsMin is the number of rounds in which their pings must arrive here. In a single round,
+	// a probe of the advertised address could happen to come just before the ack of a second agent.
+	arrivalsMin = 2
+)
+
+// suspectedListing is a peer's record of the local name with another address.
+type suspectedListing struct {
+	listing
+	peer    netip.AddrPort    // for a stream that the peer has opened, the port is arbitrary
+	members map[memberAt]bool // the other members that the peer lists as alive or suspect
+}
+
+type memberAt struct {
+	name string
+	addr netip.AddrPort
+}
+
+// noteListing passes it on if members, the table of peer, has this agent at another address. It
+// does not block.
+func (c *Checker) noteListing(peer netip.AddrPort, members []swim.MemberState) {
+	self := c.cfg.Views.Latest().Local
+	i := slices.IndexFunc(members, func(m swim.MemberState) bool { return m.Info.Name == self.Name })
+	if i < 0 || members[i].Status > swim.Suspect || swim.SameAddr(members[i].Info.Addr, self.Addr) {
+		return
+	}
+	s := suspectedListing{
+		listing: listing{addr: netaddr.Unmap(members[i].Info.Addr), incarnation: members[i].Incarnation},
+		peer:    peer, members: make(map[memberAt]bool),
+	}
+	for _, m := range members {
+		if m.Status <= swim.Suspect && m.Info.Name != self.Name {
+			s.members[memberAt{m.Info.Name, netaddr.Unmap(m.Info.Addr)}] = true
+		}
+	}
+	select {
+	case c.suspected <- s:
+	default: // a later push/pull shows it again
+	}
+}
+
+// proveListings submits the suspected listings whose address leads to this agent, until ctx ends.
+func (c *Checker) proveListings(ctx context.Context) {
+	for {
+		select {
+		case s := <-c.suspected:
+			c.proveListing(ctx, s)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (c *Checker) proveListing(ctx context.Context, s suspectedListing) {
+	select {
+	case <-time.After(reachDelay): // the agent merges the push/pull meanwhile
+	case <-ctx.Done():
+		return
+	}
+	addrs, err := c.host.addrs()
+	if err != nil || s.addr == c.current() {
+		return
+	}
+	h := hostState{addrs: addrs}
+	helpers := s.helpers(c.cfg.Views.Latest(), h)
+	if !c.leadsHere(ctx, s.addr, helpers) {
+		return
+	}
+	l := s.listing
+	if d := c.shared.get(); d.needsConfirmation(time.Now(), l.addr, h) && c.isReachable(ctx, d.addr, helpers, h) {
+		l.confirmed = d.addr
+	}
+	c.submit(ctx, finding{listing: l, input: func(d *decider, h hostState) decision { return d.onListing(time.Now(), l, h) }})
+}
+
+// helpers returns the peer, which is known to have the record, and random members.
+//
+// A member on this host counts only if there is no other host. Suppose that a second agent with
+// this name runs elsewhere, and that this host has its address on a loopback interface. A ping from
+// this host would then arrive here.
+func (s *suspectedListing) helpers(view *membership.View, h hostState) []*membership.Member {
+	var list, local []*membership.Member
+	for _, m := range view.Members {
+		switch {
+		case !views.IsPresent(m) || !s.members[memberAt{m.Name, netaddr.Unmap(m.Addr)}]:
+			// The peer may belong to another cluster, which also has a member with this name. The
+			// gossip in an ack from there would merge the two clusters.
+		case isOnHost(h.addrs, m.Addr.Addr()):
+			local = append(local, m)
+		default:
+			list = append(list, m)
+		}
+	}
+	if len(list) == 0 {
+		list = local
+	}
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	i := slices.IndexFunc(list, func(m *membership.Member) bool { return m.Addr == s.peer })
+	if i < 0 {
+		i = slices.IndexFunc(list, func(m *membership.Member) bool { return m.Addr.Addr() == s.peer.Addr() })
+	}
+	if i > 0 {
+		list[0], list[i] = list[i], list[0]
+	}
+	return list[:min(len(list), helpersMax)]
+}
+
+// leadsHere reports whether the pings of helpers for the local name at addr arrive at this agent,
+// and none of them is acked by another agent. A packet of this agent to addr would prove nothing,
+// because two hosts may have the same address.
+func (c *Checker) leadsHere(ctx context.Context, addr netip.AddrPort, helpers []*membership.Member) bool {
+	arrivals := 0
+	for round := 0; round < listingRounds && len(helpers) > 0 && ctx.Err() == nil; round++ {
+		var hasArrived, isTaken atomic.Bool
+		var wg sync.WaitGroup
+		for _, helper := range helpers {
+			wg.Go(func() {
+				isAcked, wasPinged := c.pingThrough(ctx, helper, addr)
+				if isAcked && wasPinged {
+					hasArrived.Store(true)
+				} else if isAcked {
+					isTaken.Store(true)
+				}
+			})
+		}
+		wg.Wait()
+		if isTaken.Load() {
+			return false
+		}
+		if hasArrived.Load() {
+			arrivals++
+		}
+		if arrivals == arrivalsMin {
+			return ctx.Err() == nil
+		}
+	}
+	return false
+}
+
+// pingThrough asks helper to ping the local name at addr. It reports whether the helper has got an
+// ack, and whether this agent had a ping from the helper before that.
+func (c *Checker) pingThrough(ctx context.Context, helper *membership.Member, addr netip.AddrPort) (isAcked, wasPinged bool) {
+	name := c.cfg.Views.Latest().Local.Name
+	// HashiCorp Serf acks to Source, and the advertised address may be unreachable. With a
+	// SourceNode, the request would count as a sign of life of the other agent, if there is one.
+	request := swim.IndirectPing{Sequence: rand.Uint32(), Target: addr, Node: []byte(name), Source: addr}
+	var pinged atomic.Bool
+	results := make(chan bool, 1)
+	stop := c.cfg.Network.Tap(func(_ netip.AddrPort, _ time.Time, message []byte) bool {
+		if isPing(message, helper.Name, name) {
+			pinged.Store(true)
+		}
+		isAwaited := isAck(message, request.Sequence)
+		if isAwaited {
+			select {
+			case results <- pinged.Load():
+			default: // the network has duplicated the ack
+			}
+		}
+		return isAwaited
+	})
+	defer stop()
+	// An error is like a lost packet.
+	_ = c.cfg.Network.Send(helper.Addr, swim.AppendIndirectPing(nil, &request))
+	select {
+	case wasPinged = <-results:
+		return true, wasPinged
+	case <-time.After(2 * c.cfg.ProbeTimeout):
+	case <-ctx.Done():
+	}
+	return false, false
+}
+
+// isPing reports whether message is a ping between the two named members.
+func isPing(message []byte, from, to string) bool {
+	if len(message) == 0 || swim.MessageType(message[0]) != swim.TypePing {
+		return false
+	}
+	ping, err := swim.DecodePing(message)
+	return err == nil && string(ping.SourceNode) == from && string(ping.Node) == to
+}
+
+// isReachable reports whether the ack of a helper arrives at the advertised address.
+func (c *Checker) isReachable(ctx context.Context, advertised netip.AddrPort, helpers []*membership.Member, h hostState) bool {
+	var targets []netip.AddrPort
+	for _, helper := range helpers {
+		targets = append(targets, helper.Addr)
+	}
+	if !isOnHost(h.addrs, advertised.Addr()) {
+		// A NAT device may forward the address without using it as the source of outgoing packets.
+		// Members then send no acks there, but a ping of this agent comes back.
+		targets = append(targets, advertised)
+	}
+	var hasArrived atomic.Bool
+	var wg sync.WaitGroup
+	for _, to := range targets {
+		wg.Go(func() {
+			if c.reaches(ctx, to, func(t swim.PathTest) bool {
+				arrives, _ := c.ackedAt(ctx, advertised, t) // an error is like a lost packet
+				return arrives
+			}) {
+				hasArrived.Store(true)
+			}
+		})
+	}
+	wg.Wait()
+	return hasArrived.Load()
+}

@@ -1,0 +1,113 @@
+package advertise
+
+import (
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"serf/agent/internal/diag"
+	"serf/eventbus"
+	"serf/membership"
+	"serf/sim/testutil"
+	"serf/swim"
+)
+
+// helping is what happens when a helper is asked for the nth time to ping the listed address.
+type helping func(n int) (arrivesHere, isAcked bool)
+
+var (
+	reachesThisAgent  helping = func(int) (bool, bool) { return true, true }
+	reachesOtherAgent helping = func(int) (bool, bool) { return false, true }
+	reachesNothing    helping = func(int) (bool, bool) { return false, false }
+)
+
+// helpedBoot is a boot whose members respond to indirect pings.
+type helpedBoot struct {
+	*boot
+	helpers map[netip.AddrPort]helping
+	asked   map[netip.AddrPort]int
+}
+
+func (b *helpedBoot) Send(to netip.AddrPort, message []byte) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	request, err := swim.DecodeIndirectPing(message)
+	testutil.Require(b.t, err)
+	arrivesHere, isAcked := b.helpers[to](b.asked[to])
+	b.asked[to]++
+	deliver := func(tap diag.Tap, message []byte, does bool) {
+		if does {
+			tap(to, time.Now(), message)
+		}
+	}
+	for _, tap := range b.taps {
+		deliver(tap, swim.AppendPing(nil, &swim.Ping{Node: request.Node, SourceNode: []byte(to.String())}), arrivesHere)
+		deliver(tap, swim.AppendAck(nil, &swim.Ack{Sequence: request.Sequence}), isAcked)
+	}
+	return nil
+}
+
+func TestAddressIsRetiredOnlyIfItLeadsToThisAgent(t *testing.T) {
+	onThisHost := netip.AddrPortFrom(leased.Addr(), 8000)
+	type helpers = map[netip.AddrPort]helping
+	for name, c := range map[string]struct {
+		helpers        helpers
+		status         swim.Status
+		isOtherCluster bool
+		isRetired      bool
+	}{
+		"former address":       {helpers: helpers{seed: reachesThisAgent}, isRetired: true},
+		"suspect there":        {helpers: helpers{seed: reachesThisAgent}, status: swim.Suspect, isRetired: true},
+		"left there":           {helpers: helpers{seed: reachesThisAgent}, status: swim.Left},
+		"second agent":         {helpers: helpers{seed: reachesOtherAgent}},
+		"previous host":        {helpers: helpers{seed: reachesNothing}},
+		"no other member":      {},
+		"another cluster":      {helpers: helpers{seed: reachesThisAgent}, isOtherCluster: true},
+		"cluster on this host": {helpers: helpers{onThisHost: reachesThisAgent}, isRetired: true},
+		"packet loss": {isRetired: true, helpers: helpers{
+			seed: func(n int) (bool, bool) { return n%2 == 0, n%4 == 2 },
+		}},
+		"only the peer is behind": {isRetired: true, helpers: helpers{
+			seed: reachesThisAgent, addr(3): reachesNothing, addr(4): reachesNothing, addr(5): reachesNothing,
+			addr(6): reachesNothing, addr(7): reachesNothing, addr(8): reachesNothing, addr(9): reachesNothing,
+		}},
+		"probe precedes the ack of a second agent": {helpers: helpers{seed: func(n int) (bool, bool) { return n == 0, true }}},
+		"both hosts have the address":              {helpers: helpers{seed: reachesThisAgent, addr(3): reachesOtherAgent}},
+		"only this host leads it here":             {helpers: helpers{seed: reachesNothing, onThisHost: reachesThisAgent}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var retired []netip.AddrPort
+				b := &helpedBoot{helpers: c.helpers, asked: make(map[netip.AddrPort]int)}
+				b.boot = newBoot(t, func(cfg *Config) {
+					cfg.Configured, cfg.Network, cfg.ProbeTimeout, cfg.NoClaimant = true, b, time.Second, func(netip.AddrPort) {}
+					cfg.Retire = func(former netip.AddrPort, _ uint32) { b.set(func() { retired = append(retired, former) }) }
+				})
+				go b.proveListings(t.Context())
+				state := &swim.State{Members: []swim.MemberState{{Info: &swim.Info{Name: "web", Addr: leased}, Status: c.status}}}
+				for at := range c.helpers {
+					state.Members = append(state.Members, swim.MemberState{Info: &swim.Info{Name: at.String(), Addr: at}})
+					m := &membership.Member{Name: at.String(), Addr: at, Status: eventbus.StatusAlive}
+					if c.isOtherCluster {
+						m.Addr = addr(99)
+					}
+					b.members = append(b.members, m)
+				}
+				b.publish(bridge)
+				b.NoteState(leased.Addr(), seed, state, true)
+				time.Sleep(time.Minute)
+				b.mu.Lock()
+				defer b.mu.Unlock()
+				if c.isRetired {
+					testutil.WantList(t, "retired addresses", retired, leased)
+				} else {
+					testutil.WantList(t, "retired addresses", retired)
+				}
+				if c.isOtherCluster {
+					testutil.Want(t, "members that were asked", len(b.asked), 0)
+				}
+			})
+		})
+	}
+}
