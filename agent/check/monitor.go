@@ -280,7 +280,7 @@ func (m *Monitor) warnOfRedirect(s *service, r redirect) {
 	if !s.redirected {
 		s.redirected = true
 		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, which it does not follow; "+
-			"to test the service, exempt its path from the redirect, or use %[1]s=URL", s.check.name, r)
+			"to test the service, exempt its path from the redirect, or use %[1]s=URL if this host serves the target", s.check.name, r)
 	}
 }
 

@@ -411,7 +411,7 @@ func TestEachChangeIsLoggedOnce(t *testing.T) {
 		f.attempt(hang)
 		want("WARN is down: no result after 1s", "WARN is down: no result after 2s")
 		f.attempt(moved, moved, moved, moved)
-		want("WARN passes with a redirect to /login, which it does not follow; to test the service, exempt its path from the redirect, or use http=URL", "is up")
+		want("WARN passes with a redirect to /login, which it does not follow; to test the service, exempt its path from the redirect, or use http=URL if this host serves the target", "is up")
 		testutil.Require(t, f.update(map[string]string{"drain_http": "disk"}))
 		want("is drained: disk (up)")
 		f.attempt(fail, fail, fail, fail)

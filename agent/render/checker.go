@@ -45,7 +45,8 @@ func parseChecks(texts []string) (checks, error) {
 	return parsed, nil
 }
 
-// isTCP reports whether the check of a service only opens a connection.
+// isTCP reports whether the check of a service only opens a connection. Package check does not
+// export the kind of a check, so this compares it with one of that kind.
 func (c checks) isTCP(service string) bool {
 	tcp, err := check.Parse([]string{service + "=tcp"})
 	return err == nil && c[service] != nil && *c[service] == tcp[0]

@@ -172,7 +172,7 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 			// A local server that gets sick during a cut must not make the check count as wrong.
 			result.Samples = nil
 		}
-		r.followSamples(name, result.Samples, v.Self)
+		r.followSamples(now, name, result.Samples, v.Self)
 	}
 	if withMembers {
 		result := r.state.Hosts.Update(now, v)

@@ -64,9 +64,9 @@ func (r *renderer) recordSample(result sampleResult) {
 }
 
 // followSamples sets the servers of a service on which its check is tested.
-func (r *renderer) followSamples(service string, servers []serverlist.Server, self string) {
+func (r *renderer) followSamples(now time.Time, service string, servers []serverlist.Server, self string) {
 	s := r.samplers[service]
-	s.Update(r.state.Services[service], servers, self)
+	s.Update(now, r.state.Services[service], servers, self)
 	if err := checkFailure(service, s.Failures()); err != nil {
 		r.log.set(checkSubject(service), levelWarn, err)
 	} else {

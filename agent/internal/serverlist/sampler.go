@@ -26,6 +26,7 @@ type Sampler struct {
 	dueAt        time.Time
 	current      *sample // its attempt is in progress
 	wasRetest    bool    // the last attempt was for a server that had been reported
+	hasResult    bool    // there was a result since the first server has changed
 	isCheckWrong bool
 }
 
@@ -37,6 +38,7 @@ type sample struct {
 	testedAt time.Time // zero if it has not been tested
 	failures int       // in a row, since it entered the list
 	failure  error     // of the latest attempt, even from before it left the list
+	counts   bool      // failure makes the check wrong
 }
 
 // SampleFailure is an announced server that keeps failing the check.
@@ -47,7 +49,7 @@ type SampleFailure struct {
 
 // Update sets the servers to test. They are from the latest update of l, and self is the name of
 // the local member.
-func (s *Sampler) Update(l *List, servers []Server, self string) {
+func (s *Sampler) Update(now time.Time, l *List, servers []Server, self string) {
 	if s.FirstOnly {
 		servers = servers[:min(len(servers), 1)]
 	}
@@ -60,13 +62,16 @@ func (s *Sampler) Update(l *List, servers []Server, self string) {
 		}
 		e.isLocal = server.Name == self
 		s.samples, s.byName[e.name] = append(s.samples, e), e
-		s.isCheckWrong = s.isCheckWrong || e.failure != nil
+		// An attempt at the start of a cut fails seconds before the agent's probes do. If that
+		// counted immediately, the servers behind the cut would not be checked early.
+		e.counts = e.counts || (e.failure != nil && now.Sub(e.testedAt) >= s.Interval/2)
+		s.isCheckWrong = s.isCheckWrong || e.counts
 	}
 	for name, e := range known { //order-free: each entry is handled by itself
 		if s.byName[name] == nil && l.Known[name] != nil {
 			// A firewall outlasts a deploy, so the check is wrong again when this server returns.
 			// But the server may also have been down, so it is reported only after new failures.
-			s.byName[name] = &sample{name: name, addr: e.addr, testedAt: e.testedAt, failure: e.failure}
+			s.byName[name] = &sample{name: name, addr: e.addr, testedAt: e.testedAt, failure: e.failure, counts: e.counts}
 		}
 	}
 	if s.current != nil && s.byName[s.current.name] != s.current {
@@ -75,7 +80,7 @@ func (s *Sampler) Update(l *List, servers []Server, self string) {
 	hasNewFirst := len(s.samples) > 0 && (len(previous) == 0 || previous[0] != s.samples[0])
 	if hasNewFirst && !s.isCheckWrong {
 		// The earlier results may all be from servers that have gone, so this one must not wait.
-		s.dueAt, s.samples[0].testedAt = time.Time{}, time.Time{}
+		s.dueAt, s.samples[0].testedAt, s.hasResult = time.Time{}, time.Time{}, false
 	}
 }
 
@@ -90,9 +95,9 @@ func (s *Sampler) Next(now time.Time) (_ Server, isDue bool) {
 	return Server{Name: e.name, Addr: e.addr}, true
 }
 
-// choose returns the server whose turn it is. A first failure is retested immediately. Servers that
-// have been reported get every second attempt, so that a repair is noticed soon, and a further
-// server that fails is still found.
+// choose returns the server whose turn it is. After its first failure, a server gets the next
+// attempt. Servers that have been reported get every second attempt, so that a repair is noticed
+// soon, and a further server that fails is still found.
 func (s *Sampler) choose() *sample {
 	rank := func(e *sample) int {
 		switch {
@@ -120,21 +125,23 @@ func (s *Sampler) Record(server Server, failure error) bool {
 	if e == nil || e.name != server.Name || e.addr != server.Addr {
 		return false
 	}
-	s.current, e.failure = nil, failure
+	e.counts = failure != nil && (e.failure != nil || !s.hasResult)
+	s.current, s.hasResult, e.failure = nil, true, failure
 	e.failures++
 	if failure == nil {
 		e.failures = 0
 	}
-	if failure == nil && e.isLocal && len(s.samples) > 1 {
-		// No firewall blocks the local server, so its pass says nothing about the others.
-		return true
+	// No firewall blocks the local server, so its pass says nothing about the others.
+	if failure == nil && (!e.isLocal || len(s.samples) == 1) {
+		s.isCheckWrong = slices.ContainsFunc(s.samples, func(e *sample) bool { return e.counts })
 	}
-	s.isCheckWrong = slices.ContainsFunc(s.samples, func(e *sample) bool { return e.failure != nil })
+	s.isCheckWrong = s.isCheckWrong || e.counts
 	return true
 }
 
-// IsCheckWrong reports whether any server has failed its latest attempt. If that server leaves the
-// list, this stays true until the next result, because the check may fail everywhere.
+// IsCheckWrong reports whether any server has failed its latest attempt. After other results, a
+// single failure counts only when it is half an Interval old. If the server leaves the list, the
+// check stays wrong until another server passes, because it may fail everywhere.
 func (s *Sampler) IsCheckWrong() bool { return s.isCheckWrong }
 
 // Failures returns the servers that have failed failuresToWarn attempts in a row.

@@ -13,6 +13,7 @@ type sampling struct {
 	Sampler
 	t    *testing.T
 	list List
+	view string
 	now  time.Time
 }
 
@@ -24,7 +25,8 @@ func newSampling(t *testing.T, view string) *sampling {
 
 func (s *sampling) see(view string) {
 	v := parseView(view)
-	s.Update(&s.list, s.list.Update(s.now, v).Samples, v.Self)
+	s.view = view
+	s.Update(s.now, &s.list, s.list.Update(s.now, v).Samples, v.Self)
 }
 
 // wantTurns lets one interval pass for each letter of want. The servers in failing fail.
@@ -32,6 +34,7 @@ func (s *sampling) wantTurns(want, failing string) {
 	s.t.Helper()
 	got := ""
 	for end := s.now.Add(time.Duration(len(want)) * s.Interval); s.now.Before(end); s.now = s.now.Add(time.Second) {
+		s.see(s.view)
 		if server, isDue := s.Next(s.now); isDue {
 			got += server.Name
 			s.Record(server, map[bool]error{true: errSick}[strings.Contains(failing, server.Name)])
@@ -78,6 +81,25 @@ func TestSingleFailuresAreNotReported(t *testing.T) {
 		s.wantTurns("a", "")
 		s.want(false, "")
 	}
+}
+
+func TestStartOfACutDoesNotMakeTheCheckWrong(t *testing.T) {
+	s := newSampling(t, "a b")
+	s.wantTurns("a", "")
+	server, _ := s.Next(s.now)
+	s.Record(server, errSick)
+	for _, view := range []string{"a b", "unanswered a b", "unanswered a b"} {
+		s.now = s.now.Add(3 * time.Second)
+		s.see(view)
+		s.want(false, "")
+	}
+}
+
+func TestFirstResultCountsImmediately(t *testing.T) {
+	s := newSampling(t, "a b")
+	server, _ := s.Next(s.now)
+	s.Record(server, errSick)
+	s.want(true, "")
 }
 
 func TestBareConnectionsGoOnlyToTheFirstServer(t *testing.T) {
