@@ -86,18 +86,30 @@ func names(text string) iter.Seq2[int, int] {
 			if takesValue && !yield(start, end) {
 				return
 			}
-			start = end + 1
+			if text[end] != ':' { // the name may continue, as in "--Vault:Token X"
+				start = end + 1
+			}
 		}
 	}
 }
 
 // withEqualSigns replaces the colon of flags in the style of Windows, such as /password:X. It keeps
-// the colon of a volume for a container, such as /secrets:/run/secrets.
-func withEqualSigns(text string) string { return flagWithColon().ReplaceAllString(text, "$1=$2") }
+// the colon of a volume for a container, such as /secrets:/run/secrets, and the colon in the name
+// of a long flag for a path, such as --Secrets:Path.
+func withEqualSigns(text string) string {
+	return flagWithColon().ReplaceAllStringFunc(text, func(flag string) string {
+		if isLongFlag(strings.TrimLeft(flag, spaces+quotes)) && announcesPath(flag) {
+			return flag
+		}
+		return strings.Replace(flag, ":", "=", 1)
+	})
+}
 
 var flagWithColon = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`((?:^|[\s"'])[/-][\w-]+):([^/])`)
+	return regexp.MustCompile(`(?:^|[\s"'])[/-][\w-]+:[^/][\w:-]*`)
 })
+
+func isLongFlag(word string) bool { return strings.HasPrefix(word, "--") }
 
 func containsAny(text string, words []string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })

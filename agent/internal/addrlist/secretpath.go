@@ -42,6 +42,8 @@ func hasNoSecret(arguments string) bool {
 		switch {
 		case !maySignalSecret(words[i]) && isPlain(words[i]):
 			// It is harmless.
+		case i > 0 && isLongFlag(words[i-1]) && words[i][0] == '/' && isPlain(words[i]):
+			// It is a path and not a flag of Windows, as in "--mount /secret".
 		case announcesPath(words[i]) && i+1 < len(words) && mayBePath(words[i+1]):
 			i++
 		default:

@@ -86,3 +86,28 @@ func TestPathWhoseNameHasASlashIsKept(t *testing.T) {
 		testutil.Want(t, addr, RedactExceptPaths(addr), addr)
 	}
 }
+
+// Programs for .NET name a setting with its section, as in --Vault:Token.
+func TestSecretWhoseNameHasAColonIsRedacted(t *testing.T) {
+	for _, argument := range []string{
+		"--Vault:Token swordfish", "--Vault:Token=swordfish", "-db:password swordfish",
+		`"--App:Auth:Secret" swordfish`, "--password:swordfish",
+	} {
+		for _, start := range []string{"exec:list ", "exec:list --token-file /etc/token "} {
+			addr := start + argument
+			for _, got := range []string{Redact(addr), RedactExceptPaths(addr)} {
+				testutil.Want(t, got+" shows the secret", strings.Contains(got, "swordfish"), false)
+			}
+		}
+	}
+}
+
+func TestPathThatResemblesAFlagOfWindowsIsKept(t *testing.T) {
+	for _, addr := range []string{
+		"exec:list --Secrets:Path=/etc/secrets",
+		"exec:list --Vault:TokenFile /etc/token --Vault:Role web",
+		"exec:list --token-file /etc/token --mount /secret --root=/users",
+	} {
+		testutil.Want(t, addr, RedactExceptPaths(addr), addr)
+	}
+}
