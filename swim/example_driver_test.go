@@ -18,10 +18,11 @@ import (
 // driver connects a node to sockets and to the clock. It omits three things that a real program
 // needs, and that package agent has:
 //
-//   - A graceful leave. The other members report a driver that stops as failed. To avoid that, pass
-//     node.Leave to input, and wait some seconds for EventLeft before stop.
+//   - A graceful leave. The other members report a driver that stops as failed. To avoid that, call
+//     node.Leave in a function that you pass to input. Then wait some seconds for EventLeft before
+//     you call stop.
 //   - Repeated joins. A failed Join is not repeated, and the two sides of a long partition stay
-//     apart. Pass node.JoinSeed to input from time to time, for each seed that is not alive.
+//     apart. Call node.JoinSeed in the same way from time to time, for each seed that is not alive.
 //   - Encryption. Any host that reaches the port can join, and can forge messages. Pass a keyring
 //     instead of nil to SealPacket, SealStream, OpenPacket and NewScanner. Also pass
 //     envelope.NewNonceCounter to NewSealer, with a seed from crypto/rand.
