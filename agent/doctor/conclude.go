@@ -22,6 +22,7 @@ func conclude(e *evidence) []Check {
 	if e.local.running || (!e.local.unknown && !e.local.isStartJudged) {
 		c.address()
 	}
+	c.addressAfterRestart()
 	c.joinAddresses()
 	if !e.local.running {
 		return c.checks

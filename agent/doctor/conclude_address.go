@@ -46,6 +46,21 @@ func (c *conclusion) address() {
 	}
 }
 
+// addressAfterRestart warns if a restart would replace an address that works. If Docker is installed
+// on a rented server, the harm otherwise comes with a reboot, perhaps weeks later.
+func (c *conclusion) addressAfterRestart() {
+	l := &c.local
+	if !l.RestartAddr.IsValid() || l.isStartJudged {
+		return
+	}
+	text := fmt.Sprintf("members reach this agent at %v, but after a restart it would announce %v", l.advertised.Addr(), l.RestartAddr)
+	if name := l.links[l.RestartAddr].name; name != "" {
+		text += ", the address of " + name
+	}
+	c.add(Warn, "address", fmt.Sprintf(`to keep the address, add this line to the configuration: "advertise": %q`, l.KeepAdvertise), "%s", text)
+	c.add(Warn, riskID, fmt.Sprintf("see the finding %q with this text", "address"), "%s", text)
+}
+
 // reachesUs reports whether p has sent packets to the advertised address. Agents that do not know
 // this one may reply to the source of a ping instead.
 func (c *conclusion) reachesUs(p *peer) bool {
@@ -75,6 +90,10 @@ func (c *conclusion) impossibleAddress() (id, text, remedy string) {
 			fmt.Sprintf("ip link set %s up, or check its cable", journal.ShellWord(l.link.name))
 	case l.running && !l.configured && !ip.IsLoopback() && l.link == link{} && l.linksErr == nil:
 		text = fmt.Sprintf("this host no longer has the address %s, which this agent announces", ip)
+		// An agent with a network would not start with a bind address outside it.
+		if l.AdvertiseNetwork.IsValid() {
+			return "address", text, fmt.Sprintf("restore the address, or give this host another one in %v and restart the agent", l.AdvertiseNetwork) + restartsHere
+		}
 		return "address", text, "restore the address, or restart the agent with -bind=" + l.usable + restartsHere
 	}
 	return "", "", ""

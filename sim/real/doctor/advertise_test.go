@@ -208,6 +208,18 @@ func TestAdvertisedNetwork(t *testing.T) {
 				testutil.Want(w, "hint for "+mistake, w.part(r.Stderr, `hint: .*(-advertise=[\d./]+)`), "-advertise="+clusterNetwork)
 			}
 		},
+		"address-lost": func(w *world) {
+			w.start(1)
+			a := w.addRented("-advertise=" + clusterNetwork)
+			w.Join(a)
+			w.AwaitAgreement()
+			a.Host.IP("-4 addr flush dev eth0")
+			r := w.awaitFinding(a, "this host no longer has the address")
+			w.part(describe(r.Checks...), "give this host another one in "+clusterNetwork)
+			a.Host.IP("addr add 10.91.9.9/16 dev eth0")
+			w.restart([]agent{a})
+			w.cured(a, "-quick")
+		},
 		"network-of-docker": func(w *world) {
 			w.start(1)
 			a := w.addRented("-advertise=172.16.0.0/12")
@@ -218,5 +230,24 @@ func TestAdvertisedNetwork(t *testing.T) {
 			w.restart([]agent{a}, w.part(remedy, `or (-advertise=[\d./]+)`))
 			w.cured(a)
 		},
+		"docker-installed-later": dockerInstalledLater,
 	})
+}
+
+// dockerInstalledLater follows the warning of an agent without "advertise".
+func dockerInstalledLater(w *world) {
+	seed, a := w.start(1)[0], w.addRented()
+	w.Join(a)
+	w.AwaitAgreement()
+	w.cured(a, "-quick")
+	installDocker(a)
+	remedy := w.diagnoseQuickly(a, "^warn address: .* after a restart it would announce 172.16.0.1, the address of docker0")
+	line := w.part(remedy, `"advertise": ".*"`)
+	testutil.Want(w, "line", line, `"advertise": "`+clusterNetwork+`"`)
+	a.AwaitLog(w, line)
+	w.configure(a, "{"+line+"}")
+	w.diagnoseQuickly(a, "^warn config: .*old values of: advertise => restart the agent")
+	w.restart([]agent{a})
+	w.cured(a, "-quick")
+	w.announcesOnly(seed, a, a.Host.Addr)
 }
