@@ -69,14 +69,18 @@ func resolveNetwork(text string, bind netip.AddrPort) (netip.AddrPort, error) {
 }
 
 // matchNetwork returns an error if the advertised network does not select exactly one address of
-// the host now.
+// the host now. It looks up no name, because a reload must not wait for a name server.
 func (c Config) matchNetwork() error {
-	bind, err := resolveAddr(c.Bind)
-	isSelected := c.Interface != "" || !bind.Addr().IsUnspecified() // Resolve checks that address
-	if err != nil || isSelected || !c.network().IsValid() {
+	ip, _ := literalIP(c.Bind)
+	bindsAll := ip.Unmap().IsUnspecified() || c.Bind == "" || strings.HasPrefix(c.Bind, ":")
+	// Resolve checks an address that "bind" or "interface" selects.
+	if !bindsAll || c.Interface != "" || !c.network().IsValid() {
 		return nil
 	}
-	_, err = hostaddr.Choose(bind, c.network())
+	list, err := hostaddr.Read()
+	if err == nil {
+		_, err = list.InNetwork(c.network())
+	}
 	return err
 }
 

@@ -37,14 +37,16 @@ func TestAdvertisedNetworkReachesTheAgent(t *testing.T) {
 }
 
 func TestNetworkWithoutAnAddressIsOnlyAWarning(t *testing.T) {
-	c := withAddresses("0.0.0.0", "", absentNetwork)
-	testutil.Require(t, c.Check())
 	const want = "no address in the network " + absentNetwork
-	if got := c.AdvertiseWarnings(); len(got) != 1 || !strings.Contains(got[0], want) {
-		t.Errorf("got the warnings %q, want one with %q", got, want)
-	}
-	if err := c.MissingAddress(); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("the start waits for %v, want %q", err, want)
+	for _, bind := range []string{"0.0.0.0", "0.0.0.0:7000", ":7000", "[::]", "[::]:7000"} {
+		c := withAddresses(bind, "", absentNetwork)
+		testutil.Require(t, c.Check())
+		if got := c.AdvertiseWarnings(); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("%s: got the warnings %q, want one with %q", bind, got, want)
+		}
+		if err := c.MissingAddress(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: the start waits for %v, want %q", bind, err, want)
+		}
 	}
 }
 
