@@ -172,7 +172,7 @@ func TestUnspecifiedAddressIsNeverAnnounced(t *testing.T) {
 		netip.MustParseAddrPort("[::]:7946"):             "10.0.0.2:7946",
 		netip.MustParseAddrPort("[::ffff:0.0.0.0]:7946"): "10.0.0.2:7946",
 		resolved(t, ":7946"):                             "10.0.0.2:7946",
-		resolved(t, ":9000"):                             "10.0.0.2:7946",
+		resolved(t, ":9000"):                             "10.0.0.2:9000",
 		resolved(t, "10.0.0.9:0"):                        "10.0.0.9:7946",
 	} {
 		withWorld(t, func(t *testing.T, w *world) {
@@ -224,7 +224,7 @@ func TestIgnoredSettingsAreLogged(t *testing.T) {
 		{func(c *Config) { c.KeyringFile = path }, "not encrypted"},
 		{func(c *Config) { c.Cluster.Keys = [][]byte{key} }, "not encrypted"},
 		{func(c *Config) { c.KeyringFile = path; c.Keyring, _ = ReadKeyringFile(path) }, ""},
-		{func(c *Config) { c.Cluster.Swim.Advertise = resolved(t, ":9000") }, "0.0.0.0:9000"},
+		{func(c *Config) { c.Cluster.Swim.Advertise = resolved(t, ":9000") }, ""},
 		{func(c *Config) { c.Bind = resolved(t, ":7946"); c.Cluster.Swim.Advertise = c.Bind }, ""},
 	} {
 		withWorld(t, func(t *testing.T, w *world) {
