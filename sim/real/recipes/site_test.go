@@ -56,6 +56,7 @@ func (s *site) newHost(name string) *host {
 	h.Host.IP("link add public0 up type bridge", fmt.Sprintf("addr add 203.0.113.%d/24 dev public0", len(s.hosts)),
 		"route add default via 203.0.113.254",
 		"link add docker0 up type bridge", "addr add 172.17.0.1/16 dev docker0")
+	h.Args = slices.DeleteFunc(h.Args, func(arg string) bool { return strings.HasPrefix(arg, "-bind=") })
 	h.write("/etc/serf/serf.json", toTestNetwork.Replace(testutil.ManualExample(s, "../../../docs/install.md", "{\n")))
 	h.feed("umask 077; cat >/etc/serf/gossip.key", gossipKey)
 	h.copy(distDir+"defaults.json", "/etc/serf/00-defaults.json")
