@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -68,6 +69,9 @@ func (t *trial) launch(s setup) *agentProc {
 		t.must(os.WriteFile(file, []byte(s.config), 0o600), "write configuration")
 		args = append(args, "-config-file="+file)
 	}
+	if slices.ContainsFunc(s.args, func(arg string) bool { return strings.HasPrefix(arg, "-join=") }) {
+		t.mayExitInStall = true
+	}
 	a := t.newProc(s.node, append(args, s.args...), s.env)
 	a.ip, a.RPC, a.key = s.ip, s.ip+":7373", s.key
 	t.timeline.addAgent(a.Node, a.ip)
@@ -96,6 +100,7 @@ func (a *agentProc) begin() {
 	}
 	a.t.timeline.note("%s starts", a.Node)
 	a.t.must(a.Start(), "start the binary")
+	a.watchDelays(false)
 	started := a.Process
 	a.t.cleanup(func() {
 		if started.Running() {
@@ -119,6 +124,14 @@ func (a *agentProc) awaitReady() {
 	lacks := a.awaitPorts(process.Timeout, candidate.opensRPC)
 	if lacks != "" {
 		a.t.failf("expected: the agent starts\nseen:     it %s", lacks)
+	}
+	a.watchDelays(true)
+}
+
+// watchDelays measures the delays of the agent, in checks of the gossip ports.
+func (a *agentProc) watchDelays(isReady bool) {
+	if a.t.portsOnly {
+		a.t.delays.watch(a.Process.PID(), isReady)
 	}
 }
 

@@ -8,11 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
-
-	"serf/sim/real/process"
 )
 
 // check tests one statement of the manual.
@@ -66,17 +63,14 @@ func runFamily(t *testing.T, f family) {
 		}
 		t.Run(c.at+"/"+c.name, func(t *testing.T) {
 			t.Parallel()
-			done := awaitTurn()
-			defer done()
-			start := time.Now()
 			tr := runCheck(t, f, c)
 			defer tr.finish()
 			v := judge(c, tr)
-			v.took = time.Since(start)
+			v.took = time.Since(tr.timeline.start)
 			number, subject := f.subject(c)
 			v.subject = fmt.Sprintf("%-8s %2s %s", f.name, number, subject)
 			switch v.outcome {
-			case failed, fixed:
+			case failed, fixed, undecided:
 				t.Error("\n" + v.text)
 			case known:
 				t.Log("\n" + v.text)
@@ -86,58 +80,34 @@ func runFamily(t *testing.T, f family) {
 	}
 }
 
-const (
-	// activeMax is the number of checks that compete for the processors. With more, agents on a
-	// busy machine miss the stream timeout of the local profile.
-	activeMax = 24
-	// activeFor is the time after which a check only waits, and no longer counts as active.
-	activeFor = 5 * time.Second
-	// runningMax also counts the checks that only wait, so that their waits overlap.
-	runningMax = 72
-)
-
-var active = make(chan struct{}, activeMax)
-
-// awaitTurn waits until a check may start. The check must call done when it ends.
-func awaitTurn() (done func()) {
-	active <- struct{}{}
-	release := sync.OnceFunc(func() { <-active })
-	timer := time.AfterFunc(activeFor, release)
-	return func() {
-		timer.Stop()
-		release()
-	}
-}
-
-// attemptsMax is the number of runs that a check gets if a single result proves nothing. HashiCorp
-// Serf has races, and a failure at the level wire can be caused by a stall of the check's peers.
+// attemptsMax is the number of runs that a check gets if a single result proves nothing, because
+// HashiCorp Serf has races, or because the step was timed. Failures during a stall are counted
+// separately, and have the same limit.
 const attemptsMax = 3
 
 // runCheck runs a check and returns its last run, which the caller must finish.
 func runCheck(t *testing.T, f family, c check) *trial {
-	name, private := f.checkName(c), false
+	name, private, stalls := f.checkName(c), false, 0
 	difference, listed := differences[name]
 	for attempt := 1; ; attempt++ {
 		tr := newTrial(name, t.TempDir())
 		tr.portsOnly, tr.private = f.portsOnly(c), private
-		stopWatching := tr.watchStalls()
-		tr.attempt(c.run)
-		stopWatching()
-		if tr.failure == "" && c.level != dropIn { // at that level, many agents exit on purpose
-			tr.attempt((*trial).expectSurvival)
-		}
-		if tr.failure != "" {
-			tr.awaitDeaths()
-		}
-		expected := difference.timing || listed == (tr.failure != "")
+		tr.runInTurn(c)
 		switch {
 		case tr.failure != "" && tr.lostSharedAgent():
 			// Another check may have crashed it.
 			private = true
-		case expected || attempt >= attemptsMax:
+		case difference.timing || listed == (tr.failure != ""):
 			return tr
-		case tr.stalled.Load() && c.level == wire && tr.deaths() == "": // a stall excuses no crash
-			fmt.Printf("repeating %s, because the machine has stalled its peers\n%s\n", name, tr.failure)
+		case c.level == wire && tr.failedInStall():
+			stalls, private = stalls+1, true
+			if stalls == attemptsMax {
+				tr.isUndecided = true
+				return tr
+			}
+			fmt.Printf("repeating %s, because the machine has stalled it\n%s\n", name, tr.failure)
+		case attempt-stalls >= attemptsMax:
+			return tr
 		case tr.isTimed && tr.deaths() == "":
 			fmt.Printf("repeating %s, because a delay can cause its failure\n%s\n", name, tr.failure)
 		case *knownList != "debian":
@@ -146,14 +116,30 @@ func runCheck(t *testing.T, f family, c check) *trial {
 			fmt.Printf("repeating %s after an unexpected result\n%s\n", name, tr.failure)
 		}
 		tr.finish()
-		awaitCalm()
+		allTurns.awaitCalm()
 	}
 }
 
-// awaitCalm waits, for a minute at most, until no check competes for the processors. The checks
-// themselves are much of the load that has caused a failure, and would cause it again.
-func awaitCalm() {
-	process.Poll(time.Minute, pollInterval, func() bool { return len(active) == 0 })
+// runInTurn waits for a turn, and then runs a check once.
+func (t *trial) runInTurn(c check) {
+	done := allTurns.await()
+	defer done()
+	t.timeline.start = time.Now()
+	stopWatching := t.watchStalls()
+	t.attempt(c.run)
+	stopWatching()
+	if t.failure == "" && c.level != dropIn { // at that level, many agents exit on purpose
+		t.attempt((*trial).expectSurvival)
+	}
+	if t.failure != "" {
+		t.awaitDeaths()
+	}
+}
+
+// failedInStall reports whether the check has failed, and a stall can be the reason. A stall
+// excuses no crash, unless it can also make a correct agent exit.
+func (t *trial) failedInStall() bool {
+	return t.failure != "" && t.stalled.Load() && (t.deaths() == "" || t.mayExitInStall)
 }
 
 // checkList returns a line for each check. It has the first of these columns, separated by tabs:

@@ -77,14 +77,20 @@ func (t *trial) sharedAgent() *agentProc {
 		s.end()
 		s.trial = newTrial("shared", "")
 		s.trial.portsOnly = t.portsOnly
+		stopWatching := s.trial.watchStalls()
 		s.trial.attempt(func(owner *trial) { s.agent = owner.start(sharedSetup) })
+		stopWatching()
 	}
 	if s.trial.failure != "" {
 		t.agents = append(t.agents, s.trial.agents...)
+		if s.trial.stalled.Load() {
+			t.stall("the machine has delayed the start of the shared agent")
+		}
 		t.failf("start the shared agent: %s", s.trial.failure)
 	}
 	a := *s.agent
 	a.t, a.shared = t, true
+	a.watchDelays(true)
 	t.timeline.addAgent(a.Node, a.ip)
 	t.agents = append(t.agents, &a)
 	return &a

@@ -287,9 +287,9 @@ var failureReportChecks = []check{
 	{"13.5", "a-confirmation-shortens", wire, inSuspicion,
 		"With the local profile and three members, one confirmation shortens a suspicion from 18 s, but not below 3 s.", func(t *trial) {
 			a, p := t.cluster()
+			start := time.Now() // the agent's own probe can begin the suspicion
 			p.send(a, message(typeAlive, p.silentMember("x", 5)))
 			a.awaitStatus("x", "alive")
-			start := time.Now()
 			p.send(a, message(typeSuspect, failureReport{5, "x", "first"}))
 			p.send(a, message(typeSuspect, failureReport{5, "x", "second"}))
 			a.awaitStatus("x", "failed")

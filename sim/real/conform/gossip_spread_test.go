@@ -4,6 +4,7 @@ package conform
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 )
@@ -56,9 +57,15 @@ var spreadChecks = []check{
 			t.addPeers(a, members)
 			// New events keep the queue from running empty.
 			missing, ltime := slices.Clone(members), uint64(0)
-			var mostPackets int
+			mostPackets, leastDelay := 0, time.Duration(math.MaxInt64)
+			defer func() {
+				// Delays that are too short for a stall still cost an agent some gossip intervals.
+				if t.failure != "" && leastDelay > 200*time.Millisecond {
+					t.stall("the machine has delayed each count of packets by at least %.1f s", leastDelay.Seconds())
+				}
+			}()
 			t.eventuallyIn(4*replyTimeout, "gossip for each member, and 24 of the 30 packets of some 2 s", func() (any, bool) {
-				start, marks := time.Now(), map[*peer]int{}
+				start, delays, marks := time.Now(), t.delays.sum(), map[*peer]int{}
 				for _, x := range members {
 					marks[x] = x.mark()
 				}
@@ -75,7 +82,7 @@ var spreadChecks = []check{
 						}
 					}
 				}
-				mostPackets = max(mostPackets, packets)
+				mostPackets, leastDelay = max(mostPackets, packets), min(leastDelay, t.delays.sum()-delays)
 				return plain(fmt.Sprintf("%d packets, and none for %d members", mostPackets, len(missing))), len(missing) == 0 && mostPackets >= 24
 			})
 		}},

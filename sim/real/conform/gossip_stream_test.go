@@ -268,7 +268,7 @@ var streamChecks = []check{
 	{"11.5", "large-tables-are-complete", wire, inJoins,
 		"After a push/pull with 5,000 members, the agent's reply lists each of them, in its table and in StatusLTimes.", func(t *trial) {
 			a, p := t.cluster(longStreamTimeout)
-			t.timed(func() { p.addCrowd(a, 4998) })
+			t.timed(func() { p.mergeCrowd(a, 4998) })
 			t.eventually("5000 members in the table and in StatusLTimes", func() (any, bool) {
 				s, names := a.table(), map[string]bool{}
 				for _, n := range s.nodes {

@@ -15,13 +15,26 @@ const (
 	wanProfile = "-profile=wan"
 )
 
-// timeSuspicion makes the agent suspect a new silent member, with a number of confirmations. It
-// returns the time until the agent gossips that the member is dead.
-func (p *peer) timeSuspicion(a *agentProc, confirmations int) time.Duration {
-	p.addMember(a, "x", tags(nil))
+// timeSuspicion adds a crowd of members and one more, and makes the agent suspect that one, with a
+// number of confirmations. It returns the time until the agent gossips that the member is dead.
+func (p *peer) timeSuspicion(a *agentProc, crowd, confirmations int) time.Duration {
+	x := p.t.peer("x")
+	x.setSilent(false, false) // it acks, but does not refute
+	p.t.prepare(fmt.Sprint(crowd+1, " members join"), func() {
+		p.t.timed(func() {
+			p.pushPull(a, false, nil, append(p.crowd(crowd), x.self(1))...)
+			// A slow agent can miss the stream timeout for each reply with so large a table. Its
+			// gossip also shows the merge, but need not begin with x.
+			isGossiped := func() bool { return slices.ContainsFunc(p.since(0), isAbout(typeAlive, x.name)) }
+			if !p.t.poll(replyTimeout/3, pollInterval, "alive about x", isGossiped) {
+				a.awaitStatus(x.name, "alive")
+			}
+		})
+	})
+	x.setSilent(true, true)
 	start, mark := time.Now(), p.mark()
 	for i := range 1 + confirmations {
-		p.send(a, message(typeSuspect, failureReport{1, "x", fmt.Sprint("m", i)}))
+		p.send(a, message(typeSuspect, failureReport{1, x.name, fmt.Sprint("m", i)}))
 	}
 	p.t.eventuallyIn(2*replyTimeout, "a dead message about x", func() (any, bool) {
 		return plain("none"), slices.ContainsFunc(p.since(mark), isAbout(typeDead, "x"))
@@ -29,14 +42,25 @@ func (p *peer) timeSuspicion(a *agentProc, confirmations int) time.Duration {
 	return time.Since(start)
 }
 
-// addCrowd adds members that have the address of the peer, which acks their pings.
+// addCrowd is mergeCrowd as a preparation.
 func (p *peer) addCrowd(a *agentProc, n int) {
+	p.t.prepare(fmt.Sprint(n, " members join"), func() { p.t.timed(func() { p.mergeCrowd(a, n) }) })
+}
+
+// mergeCrowd adds the members of crowd by one push/pull.
+func (p *peer) mergeCrowd(a *agentProc, n int) {
+	nodes := p.crowd(n)
+	p.pushPull(a, false, nil, nodes...)
+	a.awaitStatus(nodes[n-1].Name, "alive")
+}
+
+// crowd returns members that have the address of the peer, which acks their pings.
+func (p *peer) crowd(n int) []nodeState {
 	nodes := make([]nodeState, n)
 	for i := range nodes {
 		nodes[i] = p.liveMember(fmt.Sprint("m", i), 1).entry(stateAlive)
 	}
-	p.pushPull(a, false, nil, nodes...)
-	a.awaitStatus(nodes[n-1].Name, "alive")
+	return nodes
 }
 
 // peers opens n peers, each on an address of its own.
@@ -54,8 +78,10 @@ func (t *trial) addPeers(a *agentProc, peers []*peer) {
 		entries = append(entries, x.self(1))
 	}
 	t.prepare(fmt.Sprint(len(peers), " members join"), func() {
-		peers[0].pushPull(a, true, nil, entries...)
-		a.awaitStatus(peers[len(peers)-1].name, "alive")
+		t.timed(func() {
+			peers[0].pushPull(a, true, nil, entries...)
+			a.awaitStatus(peers[len(peers)-1].name, "alive")
+		})
 	})
 }
 
@@ -63,15 +89,13 @@ var timingChecks = []check{
 	{"13.5", "suspicion-grows-with-the-cluster", wire, inSuspicion,
 		"The minimum time of a suspicion grows with log10 of the cluster size: with the local profile and 1,000 members, it is 9 s.", func(t *trial) {
 			a, p := t.cluster()
-			p.addCrowd(a, 997)
-			took := p.timeSuspicion(a, 5) // four more than count
+			took := p.timeSuspicion(a, 997, 5) // four more than count
 			t.expect(took > 8700*time.Millisecond, "at least 9 s of suspicion", took)
 		}},
 	{"20", "lan-suspicion-multiplier", wire, inProfiles,
 		"The lan profile has the suspicion multiplier 4: among 100 members, a suspicion with two confirmations lasts 8 s.", func(t *trial) {
 			a, p := t.cluster(lanProfile)
-			p.addCrowd(a, 97)
-			took := p.timeSuspicion(a, 2)
+			took := p.timeSuspicion(a, 97, 2)
 			t.expect(took > 7700*time.Millisecond, "at least 8 s of suspicion", took)
 			// An agent may still check the suspect for some probe intervals. With one confirmation
 			// less, the suspicion would last 22.7 s.

@@ -101,7 +101,9 @@ func run(m *testing.M) (status int, err error) {
 		err = trialStart(selected.needsRPC())
 	}
 	if err != nil && *levelList != "" {
-		return 0, errors.Join(err, writeJUnit(junitFile, []verdict{failedStart(err.Error())}))
+		v := failedStart(err.Error())
+		v.outcome = either(errors.Is(err, errTooBusy), undecided, failed)
+		return 0, errors.Join(err, writeJUnit(junitFile, []verdict{v}))
 	}
 	if err != nil { // go test -run may select checks that need no agent
 		fmt.Fprintln(os.Stderr, err)
@@ -112,7 +114,7 @@ func run(m *testing.M) (status int, err error) {
 	status = m.Run()
 	stopShared()
 	summary := either(*levelList == "", summaryBySubject, summaryByLevel)
-	fmt.Print(summary(results.list))
+	fmt.Print(summary(results.list), summaryOfUndecided(results.list))
 	if err := writeJUnit(junitFile, results.list); err != nil || status != 0 {
 		return status, err
 	}

@@ -44,16 +44,18 @@ func isCopyOf(messages ...[]byte) func(received) bool {
 func (p *peer) expectGossip(a *agentProc, messages ...[]byte) {
 	mark, seen := p.mark(), map[string]bool{}
 	p.sendAll(a, messages...)
-	for i, m := range messages {
-		if seen[string(m)] {
-			continue
-		}
+	isMissing := func(m []byte) bool { return !seen[string(m)] }
+	isCopy := isCopyOf(messages...)
+	for i := 0; i >= 0; i = slices.IndexFunc(messages, isMissing) {
+		// The order of gossip is optional, so the first message can come after all repetitions of
+		// the others. Each message that arrives therefore restarts the timeout.
+		m := messages[i]
 		expected := fmt.Sprintf("the gossip of message %d of %d, %.200s,", i+1, len(messages), describe(m[0], m[1:]))
-		p.awaitSince(mark, expected, func(r received) bool {
+		p.awaitSince(mark, expected, func(r received) bool { return isCopy(r) && isMissing(r.whole()) })
+		for _, r := range p.since(mark) {
 			mark++
 			seen[string(r.whole())] = true
-			return seen[string(m)]
-		})
+		}
 	}
 }
 
@@ -65,13 +67,39 @@ func (t *trial) awaitAny(expected string, accept func(received) bool, peers ...*
 	})
 }
 
+// copiesMax is the number of copies of one broadcast that a peer accepts. Protocol lets a member
+// repeat a message 12 times, and also forward it immediately.
+const copiesMax = 16
+
 // awaitQuiet waits until the agent has sent no matching message for several gossip intervals.
+//
+// The repetitions of hundreds of messages can take most of a minute, even on an idle machine. After
+// the usual timeout, the wait therefore continues until a message has had too many copies.
 func (p *peer) awaitQuiet(a *agentProc, what string, accept func(received) bool) {
-	p.t.eventuallyIn(3*replyTimeout, "the gossip of "+what+" ends", func() (any, bool) {
+	const usual = 3 * replyTimeout
+	start, expected := time.Now(), "the gossip of "+what+" ends"
+	p.t.eventuallyIn(stretchMax*usual, expected, func() (any, bool) {
 		mark := p.mark()
 		p.letRun(a, time.Second)
-		return plain("it continues"), len(p.matching(mark, accept)) == 0
+		if len(p.matching(mark, accept)) == 0 {
+			return nil, true
+		}
+		if time.Since(start) > usual {
+			n := mostCopies(p.matching(0, accept))
+			p.t.expect(n <= copiesMax, expected, plain(fmt.Sprintf("it continues after %d copies of one message", n)))
+		}
+		return plain("it continues"), false
 	})
+}
+
+// mostCopies returns how often the most frequent message was received.
+func mostCopies(messages []received) (most int) {
+	copies := map[string]int{}
+	for _, m := range messages {
+		copies[string(m.whole())]++
+		most = max(most, copies[string(m.whole())])
+	}
+	return most
 }
 
 // expectNoGossip sends Serf messages that are not new, and checks that the agent gossips none.

@@ -285,6 +285,7 @@ func (t *trial) dialFrom(ip, addr string) net.Conn {
 func (p *peer) exchange(a *agentProc, raw []byte) (r streamRequest, err error) {
 	conn := p.t.dialFrom(p.source, a.gossip())
 	defer conn.Close()
+	defer p.t.allowStream(conn)()
 	if err = p.write(conn, a.Node, raw); err == nil {
 		r, err = p.read(conn)
 	}
@@ -292,14 +293,33 @@ func (p *peer) exchange(a *agentProc, raw []byte) (r streamRequest, err error) {
 	return r, err
 }
 
+// allowStream replaces the deadline of a stream by the timeout of allow, until stop is called.
+func (t *trial) allowStream(conn net.Conn) (stop func()) {
+	t.must(conn.SetDeadline(time.Time{}), "remove a deadline")
+	done, isOver := make(chan struct{}), t.allow(replyTimeout)
+	go func() {
+		for pace := time.Tick(sampleInterval); !isOver(); {
+			select {
+			case <-pace:
+			case <-done:
+				return
+			}
+		}
+		_ = conn.SetDeadline(time.Now()) // fails if the stream has just ended
+	}()
+	return func() { close(done) }
+}
+
 // exchangeInTime is exchange for a request that must get a reply. On a busy machine, the stream
-// timeout of the local profile can pass before the agent runs. The request is then repeated.
+// timeout of the local profile can pass before the agent has written its whole reply. The request
+// is then repeated.
 func (p *peer) exchangeInTime(a *agentProc, raw []byte) (streamRequest, error) {
-	for deadline := timeout(); ; {
+	for isOver := p.t.allow(replyTimeout); ; {
 		start := time.Now()
 		r, err := p.exchange(a, raw)
-		timedOut := err != nil && len(r.whole) == 0 && time.Since(start) >= time.Second
-		if !timedOut || time.Now().After(deadline) {
+		_, isNetworkError := errors.AsType[*net.OpError](err)
+		timedOut := (err == io.EOF || isNetworkError) && time.Since(start) >= time.Second
+		if !timedOut || isOver() {
 			return r, err
 		}
 	}

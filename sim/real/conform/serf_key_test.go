@@ -52,7 +52,7 @@ func keyQuery(key []byte) []byte { return message(serfKeyRequest, keyRequest{key
 // encryptedCluster returns an encrypted agent with a peer that has joined.
 func (t *trial) encryptedCluster() (*agentProc, *peer) {
 	a, p := t.encrypted(key1)
-	p.join(a)
+	t.prepare("p1 joins "+a.Node, func() { p.join(a) })
 	return a, p
 }
 
@@ -389,6 +389,7 @@ func (p *peer) claimName(a *agentProc) query {
 		p.send(a, message(typeAlive, p.liveMember(name, 1)))
 		a.awaitStatus(name, "alive")
 	}
+	p.t.mayExitInStall = true
 	p.send(a, message(typeAlive, p.t.peer(a.Node).alive(9)))
 	q, _ := p.awaitQuery("_serf_conflict")
 	return q

@@ -353,7 +353,7 @@ var intentChecks = []check{
 					p.sendAll(a, intents...)
 					p.awaitHandled(a, uint64(5+2*i), uint32(1+2*i))
 				}
-				p.addCrowd(a, 150)
+				p.mergeCrowd(a, 150)
 				t.eventually("the time 20 in StatusLTimes for each of these members", func() (any, bool) {
 					others := a.userState().StatusLTimes
 					n := len(others)

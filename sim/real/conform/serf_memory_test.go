@@ -56,7 +56,8 @@ var memoryChecks = []check{
 			p.letRun(a, 500*time.Millisecond)
 			mark := p.mark()
 			p.expectNoGossip(a, "repeated queries", queries[600-512:]...)
-			t.equal("acks of repeated queries", p.countReplies(mark), 0)
+			// The agent may ack the earlier query, and do so late.
+			p.neverSince(mark, "no ack of a repeated query", serfIs(serfResponse, func(r response) bool { return r.LTime != 600-512 }))
 		}},
 	{"9.2", "messages-stay-known", wire, inSerfMessages,
 		"After a minute, a repeated user event, query or intent is still neither gossiped nor acked, and the event is still in the user state.", func(t *trial) {

@@ -4,6 +4,7 @@ package conform
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -23,22 +24,32 @@ const (
 	optionalTimeout = time.Second
 )
 
+// errTooBusy is the result of a trial start that proves nothing about the binary.
+var errTooBusy = errors.New("no verdict: the machine is too busy to start an agent; repeat the run with less load")
+
 // trialStart starts one agent and sets candidate. It returns an error if the binary lacks something
 // that all checks need. Each of them would otherwise wait for its own timeout.
 func trialStart(needsRPC bool) error {
 	t := newTrial("trial start", "")
 	t.portsOnly = true
 	defer t.finish()
+	stopWatching := t.watchStalls()
 	t.attempt(func(t *trial) {
 		a := t.launch(sharedSetup)
-		if lacks := a.awaitPorts(trialTimeout, needsRPC); lacks != "" {
+		lacks := a.awaitPorts(trialTimeout, needsRPC)
+		// Without -level, checks also run after a failure. Those of the gossip ports must then not
+		// wait for an RPC port that the agent lacks.
+		candidate.opensRPC = t.pollAllowing(optionalTimeout, pollInterval, func() bool { return accepts(a.RPC) })
+		if lacks != "" {
 			t.failf("The agent %s.", lacks)
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), optionalTimeout)
-		defer cancel()
-		candidate.printsBanner = a.AwaitReady(ctx) == nil
-		candidate.opensRPC = process.Poll(optionalTimeout, pollInterval, func() bool { return accepts(a.RPC) })
+		candidate.printsBanner = t.pollAllowing(optionalTimeout, pollInterval, a.hasPrintedBanner)
 	})
+	stopWatching()
+	// The timeout has allowed for delays, so a single stall explains no failure.
+	if t.failure != "" && t.deaths() == "" && t.delays.sum() > 2*trialTimeout {
+		return errTooBusy
+	}
 	if t.failure != "" {
 		return fmt.Errorf("the trial start of %s has failed\n%s%s\nSee %s.%s",
 			process.Ours, t.deaths(), t.failure, failedStart("").section.link(), t.evidence())
@@ -49,11 +60,18 @@ func trialStart(needsRPC bool) error {
 	return nil
 }
 
+// hasPrintedBanner reports whether the agent has printed its whole banner.
+func (a *agentProc) hasPrintedBanner() bool {
+	ctx, cancel := context.WithTimeout(context.Background(), pollInterval)
+	defer cancel()
+	return a.AwaitReady(ctx) == nil
+}
+
 // awaitPorts waits until the agent accepts streams, acks a ping and, with rpc, accepts RPC
 // connections. It returns what the agent lacks after the timeout or its exit, or "".
 func (a *agentProc) awaitPorts(limit time.Duration, rpc bool) string {
 	streams, packets := false, false
-	process.Poll(limit, pollInterval/5, func() bool {
+	a.t.pollAllowing(limit, pollInterval/5, func() bool {
 		// A ping or a stream could reach an agent that is not complete until it opens its RPC port.
 		rpc = rpc && !accepts(a.RPC)
 		streams = streams || (!rpc && accepts(a.gossip()))
@@ -74,7 +92,7 @@ func (a *agentProc) awaitPorts(limit time.Duration, rpc bool) string {
 		lacks = append(lacks, fmt.Sprintf("sends no ack for a ping to UDP %s (%s)", a.gossip(), inPings.link()))
 	}
 	if rpc {
-		lacks = append(lacks, "accepts no RPC connection at "+a.RPC+", which LEVEL=wire does not need")
+		lacks = append(lacks, "accepts no RPC connection at "+a.RPC+", which the level wire does not need (LEVEL=wire for make, -level=wire for bin/conform)")
 	}
 	return strings.Join(lacks, ", and ")
 }

@@ -51,6 +51,13 @@ func (l *timeline) note(format string, args ...any) {
 	l.add(func() string { return fmt.Sprintf(format, args...) })
 }
 
+// noteLate is note for something that may become known only after the failure.
+func (l *timeline) noteLate(format string, args ...any) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.moments = append(l.moments, moment{time.Since(l.start), func() string { return fmt.Sprintf(format, args...) }})
+}
+
 // message records the messages of one packet or stream. text has a line for each.
 func (l *timeline) message(from, to string, text func() string) {
 	l.add(func() string {

@@ -11,7 +11,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -34,8 +33,14 @@ type trial struct {
 	timeline timeline
 	// preparation is the step in progress, if it is not the subject of the check.
 	preparation string
-	// stalled reports that the check's own process did not run for stallMin.
+	delays      delayMeter
+	// stalled reports that the machine has delayed the agents or the peers by stallMin.
 	stalled atomic.Bool
+	// isUndecided reports that the check has failed in too many runs with a stall.
+	isUndecided bool
+	// mayExitInStall reports that a correct agent exits if it misses a timeout: that of its join at
+	// the start, or that of the vote on its name.
+	mayExitInStall bool
 	// isTimed reports that the check is in a step of timed, or has failed there.
 	isTimed bool
 
@@ -68,34 +73,6 @@ func (t *trial) attempt(run func(*trial)) {
 		run(t)
 	}()
 	<-done
-}
-
-// stallMin is the stream timeout and the probe interval of the local profile. If the peers do not
-// run for that long, a correct agent closes their streams and suspects them.
-const stallMin = time.Second
-
-// watchStalls sets t.stalled and notes each stall in the timeline, until stop is called.
-func (t *trial) watchStalls() (stop func()) {
-	done := make(chan struct{})
-	var running sync.WaitGroup
-	running.Go(func() {
-		pace := time.Tick(stallMin / 10)
-		for last, ended := time.Now(), false; !ended; last = time.Now() {
-			select {
-			case <-pace:
-			case <-done:
-				ended = true
-			}
-			if gap := time.Since(last); gap >= stallMin {
-				t.stalled.Store(true)
-				t.timeline.note("the peers have not run for %.1f s", gap.Seconds())
-			}
-		}
-	})
-	return func() {
-		close(done)
-		running.Wait()
-	}
 }
 
 // finish runs the cleanup functions in reverse order.
@@ -157,11 +134,16 @@ func (t *trial) abandoned() bool {
 }
 
 // poll is process.Poll, but ends the check soon after its agents have died. Their last packets may
-// still be unread at first. The interval grows tenfold, because many checks wait for long.
+// still be unread at first. The interval grows tenfold, because many checks wait for long. In a
+// preparation, the limit is not the subject of the check, and so delays do not count.
 func (t *trial) poll(limit, interval time.Duration, expected string, condition func() bool) bool {
 	start, lastAlive := time.Now(), time.Now()
+	isOver := func() bool { return time.Since(start) > limit }
+	if t.preparation != "" {
+		isOver = t.allow(limit)
+	}
 	for {
-		isLast := time.Since(start) > limit
+		isLast := isOver()
 		if condition() {
 			return true
 		}
@@ -210,9 +192,10 @@ func (t *trial) failf(format string, args ...any) {
 // prepare runs a step that other checks have as their subject. Its failure says that the statement
 // of this check was not tested.
 func (t *trial) prepare(step string, run func()) {
+	outer := t.preparation
 	t.preparation = step
 	run()
-	t.preparation = ""
+	t.preparation = outer
 }
 
 // timed runs a step that a correct agent can fail if it, or a peer, is slow for a moment. After a

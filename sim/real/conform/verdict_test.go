@@ -19,14 +19,17 @@ import (
 type outcome int
 
 const (
-	passed   outcome = iota
-	failed           // the binary violates the statement
-	known            // it does, and the difference is listed as known
-	fixed            // the check passes although a difference is listed
-	outcomes         // number of outcomes
+	passed    outcome = iota
+	failed            // the binary violates the statement
+	known             // it does, and the difference is listed as known
+	fixed             // the check passes although a difference is listed
+	undecided         // a busy machine can be the reason for its failures
+	outcomes          // number of outcomes
 )
 
-func (o outcome) String() string { return [...]string{"passed", "failed", "known", "fixed"}[o] }
+func (o outcome) String() string {
+	return [...]string{"passed", "failed", "known", "fixed", "undecided"}[o]
+}
 
 // verdict is the result of a check with its explanation.
 type verdict struct {
@@ -36,6 +39,11 @@ type verdict struct {
 	outcome  outcome
 	text     string // empty if it has passed
 	took     time.Duration
+}
+
+// headline returns the statement of the check, unless that would blame a rule without evidence.
+func (v verdict) headline() string {
+	return either(v.outcome == undecided, "The machine was too busy for a verdict.", v.statement)
 }
 
 // results collects the verdicts.
@@ -54,6 +62,10 @@ func judge(c check, tr *trial) verdict {
 		// The check has passed. That is also expected if its difference depends on timing.
 	case tr.failure == "":
 		v.outcome, v.text = fixed, fmt.Sprintf("%slisted as a known difference (%s), but it passes: remove it from the list", rule, difference.why)
+	case tr.isUndecided:
+		v.outcome = undecided
+		v.text = fmt.Sprintf("no verdict: the machine has stalled %d runs of this check, so a correct agent could have failed them too.\n"+
+			"Repeat it with less load. Its last run ended like this:\n%s%s%s", attemptsMax, tr.deaths(), tr.failure, tr.evidence())
 	case listed:
 		v.outcome, v.text = known, fmt.Sprintf("%s%sknown:    %s\n%s", tr.deaths(), rule, difference.why, tr.failure)
 	default:
@@ -73,7 +85,7 @@ func record(v verdict) {
 	defer results.Unlock()
 	// This is printed immediately, because a program that hangs makes the whole run slow.
 	if *levelList != "" || (otherProgram && *knownList == "") {
-		fmt.Printf("%v\t%s\t%s\n", v.outcome, v.fullName, v.statement)
+		fmt.Printf("%v\t%s\t%s\n", v.outcome, v.fullName, v.headline())
 	}
 	results.list = append(results.list, v)
 }
@@ -125,7 +137,7 @@ func summaryBySubject(list []verdict) string {
 }
 
 // summaryByLevel returns the names of failed checks, and a table of outcomes by level. Sections
-// that have other outcomes than passed get a row of their own.
+// that have other verdicts than passed get a row of their own.
 func summaryByLevel(list []verdict) string {
 	if len(list) == 0 {
 		return ""
@@ -148,13 +160,28 @@ func summaryByLevel(list []verdict) string {
 			}
 		}
 		for _, link := range sortedKeys(sections) {
-			if count(sections[link])[passed] < len(sections[link]) {
+			if n := count(sections[link]); n[failed]+n[known]+n[fixed] > 0 {
 				row("  "+link, sections[link])
 			}
 		}
 	}
 	row("all", list)
 	return fmt.Sprintf("%s\nconformance of %s\n%-62s %7v %7v %7v %7v\n%s", &names, process.Ours, "level", passed, failed, known, fixed, &table)
+}
+
+// summaryOfUndecided returns the names of the checks without a verdict, which the tables omit.
+func summaryOfUndecided(list []verdict) string {
+	var lines []string
+	for _, v := range list {
+		if v.outcome == undecided {
+			lines = append(lines, "undecided: "+v.fullName+"\n")
+		}
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	slices.Sort(lines)
+	return "\nThe machine was too busy for a verdict on these checks. Repeat them with less load.\n" + strings.Join(lines, "")
 }
 
 // The elements of a JUnit report.
@@ -176,6 +203,7 @@ type (
 		Class   string     `xml:"classname,attr"`
 		Seconds string     `xml:"time,attr"`
 		Failure *junitText `xml:"failure"`
+		Error   *junitText `xml:"error"`
 		Skipped *junitText `xml:"skipped"`
 	}
 	junitText struct {
@@ -185,7 +213,7 @@ type (
 )
 
 // writeJUnit writes a report with a suite for each level, unless path is empty. Known differences
-// count as skipped.
+// count as skipped, and checks without a verdict as errors.
 func writeJUnit(path string, list []verdict) error {
 	if path == "" {
 		return nil
@@ -193,7 +221,7 @@ func writeJUnit(path string, list []verdict) error {
 	var report junitReport
 	for _, group := range byLevel(list) {
 		n := count(group)
-		suite := junitSuite{Name: string(group[0].level), Tests: len(group), Failures: n[failed] + n[fixed], Skipped: n[known]}
+		suite := junitSuite{Name: string(group[0].level), Tests: len(group), Failures: n[failed] + n[fixed], Errors: n[undecided], Skipped: n[known]}
 		for _, v := range group {
 			c := junitCase{Name: v.fullName, Class: suite.Name + "." + v.section.anchor(), Seconds: fmt.Sprintf("%.3f", v.took.Seconds())}
 			switch v.outcome {
@@ -201,6 +229,8 @@ func writeJUnit(path string, list []verdict) error {
 				c.Failure = &junitText{v.statement, v.text}
 			case known:
 				c.Skipped = &junitText{v.statement, v.text}
+			case undecided:
+				c.Error = &junitText{v.headline(), v.text}
 			}
 			suite.Cases = append(suite.Cases, c)
 		}
