@@ -64,8 +64,8 @@ func judge(c check, tr *trial) verdict {
 		v.outcome, v.text = fixed, fmt.Sprintf("%slisted as a known difference (%s), but it passes: remove it from the list", rule, difference.why)
 	case tr.isUndecided:
 		v.outcome = undecided
-		v.text = fmt.Sprintf("no verdict: the machine has stalled %d runs of this check, so a correct agent could have failed them too.\n"+
-			"Repeat it with less load. Its last run ended like this:\n%s%s%s", attemptsMax, tr.deaths(), tr.failure, tr.evidence())
+		v.text = fmt.Sprintf("no verdict: the machine has stalled %d attempts of this check, so a correct agent could have failed them too.\n"+
+			"Repeat it with less load. Its last attempt ended like this:\n%s%s%s", attemptsMax, tr.deaths(), tr.failure, tr.evidence())
 	case listed:
 		v.outcome, v.text = known, fmt.Sprintf("%s%sknown:    %s\n%s", tr.deaths(), rule, difference.why, tr.failure)
 	default:
