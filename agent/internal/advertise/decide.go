@@ -2,6 +2,7 @@ package advertise
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"serf/agent/internal/hostaddr"
@@ -29,12 +30,20 @@ type hostState struct {
 	successor netip.Addr
 }
 
+// hasOwn reports whether the host has ip, and not only as a floating address.
+func (h hostState) hasOwn(ip netip.Addr) bool {
+	return slices.ContainsFunc(h.addrs, func(a hostaddr.Addr) bool { return a.IP() == ip && !a.IsFloating() })
+}
+
 // listing is a member's record of this agent with another address, which leads to this agent.
 type listing struct {
 	addr        netip.AddrPort
 	incarnation uint32
 	// confirmed is the advertised address if an ack has just arrived there, and otherwise invalid.
 	confirmed netip.AddrPort
+	// isOutdated is set if the members that reach only the confirmed address are at least as many as
+	// those that reach addr.
+	isOutdated bool
 }
 
 // action is what the agent does after an input. The package comment describes the occasions.
@@ -82,7 +91,12 @@ type decider struct {
 	// without one, and after a change to a third address.
 	first, corrected netip.Addr
 
-	iface       string    // the interface that last had addr
+	iface string // the interface that last had addr, if there is a network
+	// unrelated has the addresses that other interfaces had at that time, in other subnets of the
+	// network. 10.0.0.0/8 also contains the addresses of Podman and Flannel, for example. They must
+	// not replace an address that is missing for a while. Copies share the map, so it never changes.
+	unrelated map[netip.Addr]bool
+
 	lostAt      time.Time // since when the host lacks addr; zero if it has addr
 	yieldsUntil time.Time
 	former      netip.Addr // the previous address, until the host is seen to have it
@@ -135,11 +149,7 @@ func (d *decider) onHost(now time.Time, h hostState) decision {
 	if !h.addrs.Has(d.addr.Addr()) {
 		return d.onLost(now, h)
 	}
-	for _, a := range h.addrs {
-		if a.IP() == d.addr.Addr() {
-			d.iface = a.Interface.Name
-		}
-	}
+	d.noteHost(h)
 	result := decision{old: d.addr}
 	if h.addrs.Has(d.former) {
 		// Probes of the former address succeed, so members that still list it never drop it.
@@ -158,6 +168,20 @@ func (d *decider) onHost(now time.Time, h hostState) decision {
 	return result
 }
 
+// noteHost keeps what successor needs to know about a host that has the advertised address.
+func (d *decider) noteHost(h hostState) {
+	i := slices.IndexFunc(h.addrs, func(a hostaddr.Addr) bool { return a.IP() == d.addr.Addr() })
+	if i < 0 || !d.network.IsValid() {
+		return
+	}
+	d.iface, d.unrelated = h.addrs[i].Interface.Name, make(map[netip.Addr]bool)
+	for _, a := range h.addrs {
+		if a.Interface.Name != d.iface && d.network.Contains(a.IP()) && !a.Prefix.Contains(d.addr.Addr()) {
+			d.unrelated[a.IP()] = true
+		}
+	}
+}
+
 // onLost is onHost for a host that lacks the advertised address.
 func (d *decider) onLost(now time.Time, h hostState) decision {
 	isNew := d.lostAt.IsZero()
@@ -167,6 +191,7 @@ func (d *decider) onLost(now time.Time, h hostState) decision {
 	if ip := d.successor(now, h); d.allows(ip) {
 		result := d.change(replaceLost, ip)
 		d.yieldsUntil = now.Add(yieldTime)
+		d.noteHost(h)
 		return result
 	}
 	if isNew {
@@ -181,7 +206,8 @@ func (d *decider) successor(now time.Time, h hostState) netip.Addr {
 		return h.successor
 	}
 	// Other hosts may have the addresses of a loopback interface, too.
-	match, err := h.addrs.WithoutLoopback().InNetwork(d.network)
+	candidates := slices.DeleteFunc(h.addrs.WithoutLoopback(), func(a hostaddr.Addr) bool { return d.unrelated[a.IP()] })
+	match, err := candidates.InNetwork(d.network)
 	if err != nil || (match.Interface.Name != d.iface && now.Sub(d.lostAt) < otherInterfaceDelay) {
 		return netip.Addr{}
 	}
@@ -224,16 +250,21 @@ func (d *decider) onUnreached(tested netip.AddrPort, source netip.Addr, h hostSt
 // mayTake reports whether the agent could have chosen addr itself.
 func (d *decider) mayTake(addr netip.AddrPort, h hostState) bool {
 	ip := addr.Addr()
+	if d.network.IsValid() && !h.hasOwn(ip) && h.hasOwn(d.addr.Addr()) {
+		return false // a network stands for a floating address only while no other one matches
+	}
 	return d.allows(ip) && addr.Port() == d.addr.Port() && ip.IsGlobalUnicast() && h.addrs.Has(ip)
 }
 
-// yieldsTo reports whether a listing with addr wins, whether or not the advertised address works.
+// yieldsTo reports whether l wins, even if some member reaches the advertised address.
 //
 // If an agent crashes after Docker was installed, its next start chooses docker0. It must not leave
-// the address at which its members reach it.
-func (d *decider) yieldsTo(now time.Time, addr netip.AddrPort, h hostState) bool {
+// the address at which its members reach it. But if it was moved with a leave, one member that has
+// missed the leave must not take it away from all others.
+func (d *decider) yieldsTo(now time.Time, l listing, h hostState) bool {
+	isInTime := now.Before(d.yieldsUntil) && !l.isOutdated
 	// After a way back, only containers may be reaching the first address.
-	return (now.Before(d.yieldsUntil) || addr.Addr() == d.corrected) && d.mayTake(addr, h)
+	return (isInTime || l.addr.Addr() == d.corrected) && d.mayTake(l.addr, h)
 }
 
 // isSelected reports whether the operator has selected the address, and the host has it. No test is
@@ -243,10 +274,9 @@ func (d *decider) isSelected(h hostState) bool {
 	return (d.isFixed || d.network.IsValid()) && h.addrs.Has(d.addr.Addr())
 }
 
-// needsConfirmation reports whether the decision about a listing with addr depends on
-// listing.confirmed.
-func (d *decider) needsConfirmation(now time.Time, addr netip.AddrPort, h hostState) bool {
-	return !d.yieldsTo(now, addr, h) && !d.isSelected(h)
+// needsConfirmation reports whether the decision about l depends on l.confirmed.
+func (d *decider) needsConfirmation(now time.Time, l listing, h hostState) bool {
+	return !d.yieldsTo(now, l, h) && !d.isSelected(h)
 }
 
 // onListing handles a listing. Members accept no new address for a name while the old one responds,
@@ -256,7 +286,7 @@ func (d *decider) onListing(now time.Time, l listing, h hostState) decision {
 	switch {
 	case l.addr == d.addr || isRepeated:
 		return decision{old: d.addr}
-	case d.yieldsTo(now, l.addr, h):
+	case d.yieldsTo(now, l, h):
 		return d.change(yield, l.addr.Addr())
 	case l.confirmed == d.addr || d.isSelected(h):
 		d.retired, d.retiredAt = l, now

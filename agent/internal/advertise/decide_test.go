@@ -22,6 +22,7 @@ import (
 //	reached            another host has reached the advertised address
 //	unreached IP       a peer reaches only this source address
 //	listed IP          a listing; "confirmed" follows if acks arrive at the advertised address
+//	outdated IP        a listing with isOutdated
 var histories = []struct{ name, setting, start, inputs string }{
 	{"new lease", "", "10.9.0.3", `
 		host own
@@ -102,6 +103,9 @@ var histories = []struct{ name, setting, start, inputs string }{
 		host alias own => keep ask
 		listed 10.9.0.3 => logDisagree
 		listed 10.9.0.3 confirmed => retire ask`},
+	{"member returns just after the agent has moved", "", "10.9.0.3", `
+		host own public
+		outdated 203.0.113.3 => retire ask`},
 	{"members differ", "", "10.9.0.3", `
 		host +alias => replaceLost 10.9.0.100
 		host own alias => keep ask
@@ -170,6 +174,26 @@ var histories = []struct{ name, setting, start, inputs string }{
 		host lease bond => logMissing
 		wait 1h
 		host lease bond`},
+	{"lapse beside an overlay network", "10.0.0.0/8", "10.9.0.3", `
+		host own overlay
+		host overlay => logMissing
+		wait 1h
+		host overlay
+		host own overlay => logPresent`},
+	{"new lease beside a later bridge", "10.0.0.0/8", "10.9.0.3", `
+		host own podman
+		host podman => logMissing
+		wait 1h
+		host podman
+		host podman lease => replaceLost 10.9.0.7`},
+	{"other interface gets its address first", "10.9.0.0/24", "10.9.0.3", `
+		host own bond
+		host bond => logMissing
+		wait 5s
+		host bond => replaceLost 10.9.0.8`},
+	{"listed at a floating address", "10.9.0.0/24", "10.9.0.3", `
+		host own alias
+		listed 10.9.0.100 => retire ask`},
 	{"late lease beside a shared address", "10.9.0.0/24", "10.9.0.200", `
 		host own shared
 		unreached 10.9.0.3 => correct 10.9.0.3`},
@@ -201,7 +225,7 @@ var histories = []struct{ name, setting, start, inputs string }{
 var hostAddrs = map[string]string{
 	"own": "10.9.0.3/24 eth1", "lease": "10.9.0.7/24 eth1", "alias": "10.9.0.100/32 eth1", "bond": "10.9.0.8/24 bond0",
 	"public": "203.0.113.3/24 eth0", "docker": "172.17.0.1/16 docker0", "vpn": "100.64.0.2/24 wg0", "ipv6": "fd00::3/64 eth1",
-	"shared": "10.9.0.200/32 lo", "localhost": "127.0.0.1/8 lo",
+	"shared": "10.9.0.200/32 lo", "localhost": "127.0.0.1/8 lo", "overlay": "10.244.1.0/32 flannel.1", "podman": "10.88.0.1/16 podman0",
 }
 
 var actionNames = map[action]string{
@@ -255,10 +279,12 @@ func (r *replay) input(t *testing.T, verb string, args []string) decision {
 		return r.onUnreached(r.addr, netip.MustParseAddr(args[0]), r.host)
 	case "listed":
 		l := listing{addr: withPort(args[0])}
-		if len(args) > 1 && r.needsConfirmation(r.now, l.addr, r.host) {
+		if len(args) > 1 && r.needsConfirmation(r.now, l, r.host) {
 			l.confirmed = r.addr
 		}
 		return r.onListing(r.now, l, r.host)
+	case "outdated":
+		return r.onListing(r.now, listing{addr: withPort(args[0]), confirmed: r.addr, isOutdated: true}, r.host)
 	case "unnoticed":
 		r.host = hostWith(args)
 	case "reached":

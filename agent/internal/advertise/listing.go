@@ -88,11 +88,16 @@ func (c *Checker) proveListing(ctx context.Context, s suspectedListing) {
 	}
 	h := hostState{addrs: addrs}
 	helpers := s.helpers(c.cfg.Views.Latest(), h)
-	if !c.leadsHere(ctx, s.addr, helpers) {
+	silent, leadsHere := c.leadsHere(ctx, s.addr, helpers)
+	if !leadsHere {
 		return
 	}
-	l := s.listing
-	if d := c.shared.get(); d.needsConfirmation(time.Now(), l.addr, h) && c.isReachable(ctx, d.addr, helpers, h) {
+	l, d, heard := s.listing, c.shared.get(), len(helpers)-len(silent)
+	// The test of the silent helpers takes seconds, so it runs only if it can prevent a yield.
+	if d.yieldsTo(time.Now(), l, h) && len(silent) >= heard {
+		l.isOutdated = c.countAcks(ctx, d.addr, addrsOf(silent)) >= heard
+	}
+	if l.isOutdated || (d.needsConfirmation(time.Now(), l, h) && c.isReachable(ctx, d.addr, helpers, h)) {
 		l.confirmed = d.addr
 	}
 	c.submit(ctx, finding{listing: l, input: func(d *decider, h hostState) decision { return d.onListing(time.Now(), l, h) }})
@@ -132,17 +137,18 @@ func (s *suspectedListing) helpers(view *membership.View, h hostState) []*member
 
 // leadsHere reports whether the pings of helpers for the local name at addr arrive at this agent,
 // and none of them is acked by another agent. A packet of this agent to addr would prove nothing,
-// because two hosts may have the same address.
-func (c *Checker) leadsHere(ctx context.Context, addr netip.AddrPort, helpers []*membership.Member) bool {
-	arrivals := 0
-	for round := 0; round < listingRounds && len(helpers) > 0 && ctx.Err() == nil; round++ {
+// because two hosts may have the same address. silent are the helpers of which no ping has arrived.
+func (c *Checker) leadsHere(ctx context.Context, addr netip.AddrPort, helpers []*membership.Member) (silent []*membership.Member, ok bool) {
+	arrivals, wasHeard := 0, make([]bool, len(helpers))
+	for round := 0; round < listingRounds && arrivals < arrivalsMin && len(helpers) > 0 && ctx.Err() == nil; round++ {
 		var hasArrived, isTaken atomic.Bool
 		var wg sync.WaitGroup
-		for _, helper := range helpers {
+		for i, helper := range helpers {
 			wg.Go(func() {
 				isAcked, wasPinged := c.pingThrough(ctx, helper, addr)
 				if isAcked && wasPinged {
 					hasArrived.Store(true)
+					wasHeard[i] = true
 				} else if isAcked {
 					isTaken.Store(true)
 				}
@@ -150,16 +156,18 @@ func (c *Checker) leadsHere(ctx context.Context, addr netip.AddrPort, helpers []
 		}
 		wg.Wait()
 		if isTaken.Load() {
-			return false
+			return nil, false
 		}
 		if hasArrived.Load() {
 			arrivals++
 		}
-		if arrivals == arrivalsMin {
-			return ctx.Err() == nil
+	}
+	for i, helper := range helpers {
+		if !wasHeard[i] {
+			silent = append(silent, helper)
 		}
 	}
-	return false
+	return silent, arrivals == arrivalsMin && ctx.Err() == nil
 }
 
 // pingThrough asks helper to ping the local name at addr. It reports whether the helper has got an
@@ -207,16 +215,25 @@ func isPing(message []byte, from, to string) bool {
 
 // isReachable reports whether the ack of a helper arrives at the advertised address.
 func (c *Checker) isReachable(ctx context.Context, advertised netip.AddrPort, helpers []*membership.Member, h hostState) bool {
-	var targets []netip.AddrPort
-	for _, helper := range helpers {
-		targets = append(targets, helper.Addr)
-	}
+	targets := addrsOf(helpers)
 	if !isOnHost(h.addrs, advertised.Addr()) {
 		// A NAT device may forward the address without using it as the source of outgoing packets.
 		// Members then send no acks there, but a ping of this agent comes back.
 		targets = append(targets, advertised)
 	}
-	var hasArrived atomic.Bool
+	return c.countAcks(ctx, advertised, targets) > 0
+}
+
+func addrsOf(members []*membership.Member) (addrs []netip.AddrPort) {
+	for _, m := range members {
+		addrs = append(addrs, m.Addr)
+	}
+	return addrs
+}
+
+// countAcks pings targets, and returns from how many an ack arrives at the advertised address.
+func (c *Checker) countAcks(ctx context.Context, advertised netip.AddrPort, targets []netip.AddrPort) int {
+	var count atomic.Int32
 	var wg sync.WaitGroup
 	for _, to := range targets {
 		wg.Go(func() {
@@ -224,10 +241,10 @@ func (c *Checker) isReachable(ctx context.Context, advertised netip.AddrPort, he
 				arrives, _ := c.ackedAt(ctx, advertised, t) // an error is like a lost packet
 				return arrives
 			}) {
-				hasArrived.Store(true)
+				count.Add(1)
 			}
 		})
 	}
 	wg.Wait()
-	return hasArrived.Load()
+	return int(count.Load())
 }

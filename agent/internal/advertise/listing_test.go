@@ -27,6 +27,31 @@ type helpedBoot struct {
 	*boot
 	helpers map[netip.AddrPort]helping
 	asked   map[netip.AddrPort]int
+	retired []netip.AddrPort
+}
+
+// newHelpedBoot returns an agent that announces bridge, and has helpers as its members.
+func newHelpedBoot(t *testing.T, helpers map[netip.AddrPort]helping, isConfigured bool) *helpedBoot {
+	b := &helpedBoot{helpers: helpers, asked: make(map[netip.AddrPort]int)}
+	b.boot = newBoot(t, func(cfg *Config) {
+		cfg.Configured, cfg.Network, cfg.ProbeTimeout, cfg.NoClaimant = isConfigured, b, time.Second, func(netip.AddrPort) {}
+		cfg.Retire = func(former netip.AddrPort, _ uint32) { b.set(func() { b.retired = append(b.retired, former) }) }
+	})
+	for at := range helpers {
+		b.members = append(b.members, &membership.Member{Name: at.String(), Addr: at, Status: eventbus.StatusAlive})
+	}
+	b.publish(bridge)
+	go b.proveListings(t.Context())
+	return b
+}
+
+// stateWithListing returns the table of a peer: first the agent at leased, and then the helpers.
+func (b *helpedBoot) stateWithListing(status swim.Status) *swim.State {
+	state := &swim.State{Members: []swim.MemberState{{Info: &swim.Info{Name: "web", Addr: leased}, Status: status}}}
+	for at := range b.helpers {
+		state.Members = append(state.Members, swim.MemberState{Info: &swim.Info{Name: at.String(), Addr: at}})
+	}
+	return state
 }
 
 func (b *helpedBoot) Send(to netip.AddrPort, message []byte) error {
@@ -78,35 +103,68 @@ func TestAddressIsRetiredOnlyIfItLeadsToThisAgent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var retired []netip.AddrPort
-				b := &helpedBoot{helpers: c.helpers, asked: make(map[netip.AddrPort]int)}
-				b.boot = newBoot(t, func(cfg *Config) {
-					cfg.Configured, cfg.Network, cfg.ProbeTimeout, cfg.NoClaimant = true, b, time.Second, func(netip.AddrPort) {}
-					cfg.Retire = func(former netip.AddrPort, _ uint32) { b.set(func() { retired = append(retired, former) }) }
-				})
-				go b.proveListings(t.Context())
-				state := &swim.State{Members: []swim.MemberState{{Info: &swim.Info{Name: "web", Addr: leased}, Status: c.status}}}
-				for at := range c.helpers {
-					state.Members = append(state.Members, swim.MemberState{Info: &swim.Info{Name: at.String(), Addr: at}})
-					m := &membership.Member{Name: at.String(), Addr: at, Status: eventbus.StatusAlive}
-					if c.isOtherCluster {
-						m.Addr = addr(99)
-					}
-					b.members = append(b.members, m)
+				b := newHelpedBoot(t, c.helpers, true)
+				state := b.stateWithListing(c.status)
+				if c.isOtherCluster {
+					state.Members[1].Info.Addr = addr(99)
 				}
-				b.publish(bridge)
 				b.NoteState(leased.Addr(), seed, state, true)
 				time.Sleep(time.Minute)
 				b.mu.Lock()
 				defer b.mu.Unlock()
 				if c.isRetired {
-					testutil.WantList(t, "retired addresses", retired, leased)
+					testutil.WantList(t, "retired addresses", b.retired, leased)
 				} else {
-					testutil.WantList(t, "retired addresses", retired)
+					testutil.WantList(t, "retired addresses", b.retired)
 				}
 				if c.isOtherCluster {
 					testutil.Want(t, "members that were asked", len(b.asked), 0)
 				}
+			})
+		})
+	}
+}
+
+func TestAgentYieldsOnlyToMostMembers(t *testing.T) {
+	type helpers = map[netip.AddrPort]helping
+	for name, c := range map[string]struct {
+		helpers  helpers
+		reaching []netip.AddrPort // the members that reach the advertised address
+		yields   bool
+	}{
+		"one member has been away": {
+			helpers:  helpers{seed: reachesThisAgent, addr(3): reachesNothing, addr(4): reachesNothing},
+			reaching: []netip.AddrPort{addr(3), addr(4)},
+		},
+		"one of two members has been away": {
+			helpers: helpers{seed: reachesThisAgent, addr(3): reachesNothing}, reaching: []netip.AddrPort{addr(3)},
+		},
+		"the other members reach neither address": {
+			helpers: helpers{seed: reachesThisAgent, addr(3): reachesNothing, addr(4): reachesNothing}, yields: true,
+		},
+		"all reach both addresses": {
+			helpers:  helpers{seed: reachesThisAgent, addr(3): reachesThisAgent},
+			reaching: []netip.AddrPort{seed, addr(3)}, yields: true,
+		},
+		"one container reaches only the bridge": {
+			helpers:  helpers{seed: reachesThisAgent, addr(3): reachesThisAgent, container: reachesNothing},
+			reaching: []netip.AddrPort{container}, yields: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newHelpedBoot(t, c.helpers, false)
+				b.set(func() { b.reaching = c.reaching })
+				b.NoteState(leased.Addr(), seed, b.stateWithListing(swim.Alive), true)
+				time.Sleep(time.Minute)
+				b.mu.Lock()
+				defer b.mu.Unlock()
+				taken, other := b.announced, b.retired
+				if !c.yields {
+					taken, other = other, taken
+				}
+				testutil.WantList(t, "addresses of the expected decision", taken, leased)
+				testutil.WantList(t, "addresses of the opposite decision", other)
 			})
 		})
 	}
