@@ -52,7 +52,7 @@ type action uint8
 const (
 	keep        action = iota
 	replaceLost        // announce the new address
-	correct            // announce the new address
+	correct            // announce the new address; also for the way back and forth
 	yield              // announce the new address
 	retire             // make the members drop the listed address
 	logMissing         // the host has lost the address, and has no successor

@@ -5,24 +5,29 @@
 //
 // These are all occasions on which the address changes, here or at the members:
 //
-//	occasion    | evidence                                      | the address becomes
-//	------------+-----------------------------------------------+------------------------------
-//	loss        | the host lacks the address, and has a         | that successor
-//	            | successor (see transport.AdvertisedAddr)      |
-//	correction  | no other host has reached the first address,  | the source address of the
-//	            | a peer does not, and neither do the witnesses | stream, if a start would
-//	way back    | the host lacks the corrected address, and a   | choose it; on the way back,
-//	            | peer reaches the first address                | that must be the first one,
-//	and forth   | the host has the corrected address again, and | and then the corrected one
-//	            | a peer does not reach the first address       |
-//	yield       | a listing, within yieldTime of the start or a | the listed address
-//	            | loss, or while no member reaches the address  |
-//	retirement  | a listing, and a member reaches the address   | unchanged; the members drop
-//	            | or the operator has selected it on this host  | the listed address
+//	occasion    evidence                                         new address
+//	----------  -----------------------------------------------  ---------------------------
+//	loss        The host lacks the address, and has a successor  the successor
+//	            (transport.AdvertisedAddr, or the network).
+//	correction  No other host has reached the first address. A   the source address
+//	            peer reaches only the source address, and other
+//	            members do not reach the first address either.
+//	way back    The host lacks the corrected address. A peer     the first address
+//	            reaches only the source address.
+//	way forth   After a way back, a peer reaches only the        the corrected address
+//	            source address.
+//	yield       A listing, within yieldTime of the start or a    the listed address
+//	            loss. Later, only if no member reaches the
+//	            address, or if the corrected address is listed.
+//	retirement  A listing. An ack has arrived at the address,    none; the members drop the
+//	            or the operator has selected it on this host.    listed address
 //
-// A listing is a member's record of this agent with another address, where the pings of members
-// arrive at this agent. Only a retirement applies to an address that the operator has configured or
-// bound. With a network, the agent takes no address outside that network.
+// The source address is the one from which the host sends to the peer. It counts only if a new
+// start would choose it, and if it is the new address of its row. A listing is a member's record of
+// this agent with another address, where the pings of members arrive at this agent.
+//
+// Only a retirement applies to an address that the operator has configured or bound. With a
+// network, the agent takes no address outside that network.
 //
 // Start with decider in decide.go, which makes all these decisions without I/O. The follower
 // (follow.go) reads the host (host.go) and carries the decisions out. Checker collects the evidence
