@@ -129,7 +129,10 @@ func (r *run) testConflicts() []conflict {
 				return
 			}
 			c := conflict{NameConflict: claim, age: max(r.started.Sub(claim.At), 0), current: responds(claim.Name, claim.Claimant)}
-			if c.current && claim.Name != r.Agent.Name() && r.hasEnded(ctx, claim) {
+			// This host may have the address of a second agent, too, so a recent conflict about the
+			// local name stands whatever responds there.
+			mayHaveEnded := claim.Name != r.Agent.Name() || c.age > recentlyMax
+			if c.current && mayHaveEnded && r.hasEnded(ctx, claim) {
 				return
 			}
 			c.replaced = !c.current && responds("", claim.Claimant)

@@ -262,6 +262,10 @@ func (c *conclusion) nameConflicts() {
 		check := Check{ID: "conflict", Result: Fail, Member: conflict.Name, Address: conflict.Claimant.String(),
 			Remedy: "set a unique -node on one of them and restart it" + restartsAnywhere}
 		switch {
+		case conflict.current && conflict.Name == c.local.name && conflict.Claimant == c.local.ListedAddr:
+			check.Text = fmt.Sprintf("members list this agent at its former address %v and ignore its tags, "+
+				"because none is known to reach %v", conflict.Claimant, c.local.advertised)
+			check.Remedy = "correct -advertise and restart this agent; if the new address is right, run serf leave and start the agent again"
 		case conflict.current && conflict.Name == c.local.name:
 			c.nameTaken = true
 			check.Text = fmt.Sprintf("another agent also uses the name %s: %v", name, conflict.Claimant)

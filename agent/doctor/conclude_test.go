@@ -148,6 +148,10 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"clone has exited long ago", claimed(conflict{age: time.Hour}), ""},
 		{"clone was renamed", claimed(conflict{replaced: true}), ""},
 		{"former address of this agent", func(e *evidence, p *peer) { claimed(conflict{})(e, p); e.conflicts[0].Name = "n1" }, ""},
+		{"members keep a former address", func(e *evidence, p *peer) {
+			claimed(conflict{current: true})(e, p)
+			e.conflicts[0].Name, e.local.ListedAddr = "n1", address(9)
+		}, "^fail conflict: members list this agent at its former address 10.0.0.9.* => correct -advertise"},
 		{"former address", claimed(conflict{hasFailed: true}), ""},
 
 		{"killed", gone(diag.Refused), "^warn peer: n2 .*the agent has stopped.*serf force-leave n2$"},

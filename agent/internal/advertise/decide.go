@@ -99,8 +99,9 @@ type decider struct {
 
 	lostAt      time.Time // since when the host lacks addr; zero if it has addr
 	yieldsUntil time.Time
-	former      netip.Addr // the previous address, until the host is seen to have it
-	restartAddr netip.Addr // see diag.Facts.RestartAddr
+	former      netip.Addr     // the previous address, until the host is seen to have it
+	restartAddr netip.Addr     // see diag.Facts.RestartAddr
+	listedAddr  netip.AddrPort // see diag.Facts.ListedAddr
 
 	retired   listing
 	retiredAt time.Time
@@ -296,5 +297,6 @@ func (d *decider) onListing(now time.Time, l listing, h hostState) decision {
 		return d.change(yield, l.addr.Addr())
 	}
 	// The address may be mistyped. A retirement would take the agent out of the cluster.
+	d.listedAddr = l.addr
 	return decision{action: logDisagree, old: d.addr}
 }

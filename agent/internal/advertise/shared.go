@@ -62,7 +62,7 @@ func (s *shared) wakeReaders() {
 // AddTo adds what is known about the advertised address to the facts for a doctor.
 func (c *Checker) AddTo(f *diag.Facts) {
 	d := c.shared.get()
-	f.AdvertiseNetwork, f.RestartAddr = d.network, d.restartAddr
+	f.AdvertiseNetwork, f.RestartAddr, f.ListedAddr = d.network, d.restartAddr, d.listedAddr
 	if d.restartAddr.IsValid() {
 		f.KeepAdvertise = keepingValue(localAddrs(c.host), d.addr, c.cfg.Bound)
 	}

@@ -86,6 +86,9 @@ type Facts struct {
 	// KeepAdvertise is then the value of the setting advertise that keeps the present address.
 	RestartAddr   netip.Addr
 	KeepAdvertise string
+	// ListedAddr is the last former address that led to this agent, and that the members had to
+	// keep because none was known to reach the advertised address.
+	ListedAddr netip.AddrPort
 	// AdvertiseNetwork is agent.Config.AdvertiseNetwork.
 	AdvertiseNetwork netip.Prefix
 }

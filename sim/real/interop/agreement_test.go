@@ -162,6 +162,7 @@ func TestMistypedAdvertiseDoesNotReplaceAWorkingAddress(t *testing.T) {
 	if log := m.members[0].Log(); strings.Contains(log, "EventMemberLeave: web") {
 		t.Errorf("web has left its address:\n%s", log)
 	}
+	m.wantNoConflict()
 	m.restart(regexp.MustCompile(`restart this agent with (-\S+)`).FindStringSubmatch(line)[1])
 	m.wantAgreement(moverAddr)
 }
