@@ -17,14 +17,16 @@
 //	way forth   After a way back, a peer reaches only the        the corrected address
 //	            source address.
 //	yield       A listing, within yieldTime of the start or a    the listed address
-//	            loss. Later, only if no member reaches the
-//	            address, or if the corrected address is listed.
+//	            loss, unless it is outdated. Otherwise only if
+//	            no member reaches the address, or if the
+//	            corrected address is listed.
 //	retirement  A listing. An ack has arrived at the address,    none; the members drop the
 //	            or the operator has selected it on this host.    listed address
 //
 // The source address is the one from which the host sends to the peer. It counts only if a new
 // start would choose it, and if it is the new address of its row. A listing is a member's record of
-// this agent with another address, where the pings of members arrive at this agent.
+// this agent with another address, where the pings of members arrive at this agent. It is outdated
+// if at least as many of the tested members reach only the present address.
 //
 // Only a retirement applies to an address that the operator has configured or bound. With a
 // network, the agent takes no address outside that network.
