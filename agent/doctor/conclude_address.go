@@ -46,8 +46,8 @@ func (c *conclusion) address() {
 	}
 }
 
-// addressAfterRestart warns if a restart would replace an address that works. If Docker is installed
-// on a rented server, the harm otherwise comes with a reboot, perhaps weeks later.
+// addressAfterRestart warns if a restart would replace an address that works. If Docker is
+// installed on a rented server, the harm otherwise comes with a reboot, perhaps weeks later.
 func (c *conclusion) addressAfterRestart() {
 	l := &c.local
 	if !l.RestartAddr.IsValid() || l.isStartJudged {

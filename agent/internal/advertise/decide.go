@@ -41,8 +41,8 @@ type listing struct {
 	incarnation uint32
 	// confirmed is the advertised address if an ack has just arrived there, and otherwise invalid.
 	confirmed netip.AddrPort
-	// isOutdated is set if the members that reach only the confirmed address are at least as many as
-	// those that reach addr.
+	// isOutdated is set if the members that reach only the confirmed address are at least as many
+	// as those that reach addr.
 	isOutdated bool
 }
 
@@ -94,7 +94,8 @@ type decider struct {
 	iface string // the interface that last had addr, if there is a network
 	// unrelated has the addresses that other interfaces had at that time, in other subnets of the
 	// network. 10.0.0.0/8 also contains the addresses of Podman and Flannel, for example. They must
-	// not replace an address that is missing for a while. Copies share the map, so it never changes.
+	// not replace an address that is missing for a while. Copies share the map, so it never
+	// changes.
 	unrelated map[netip.Addr]bool
 
 	lostAt      time.Time // since when the host lacks addr; zero if it has addr
