@@ -62,6 +62,24 @@ func TestOnlyRunsWithoutAStallGiveAVerdict(t *testing.T) {
 	}
 }
 
+// A delay can hide that a timer ends too early. The check would then count as fixed.
+func TestListedCheckThatPassesDuringAStallIsRepeated(t *testing.T) {
+	runs := 0
+	early := check{at: "1", name: "early", level: wire, run: func(t *trial) {
+		runs++
+		t.stalled.Store(runs == 1)
+		t.expect(runs == 1, "3 s of suspicion", time.Second)
+	}}
+	before := differences
+	defer func() { differences = before }()
+	differences = map[string]difference{families[0].checkName(early): {why: "we wait for 1 s"}}
+	synctest.Test(t, func(t *testing.T) {
+		if got := judge(early, runCheck(t, families[0], early)).outcome; got != known {
+			t.Errorf("%v after %d runs, want %v", got, runs, known)
+		}
+	})
+}
+
 func TestFailedJoinDuringAStallIsRepeated(t *testing.T) {
 	needOurAgent(t)
 	t.Parallel()
@@ -140,6 +158,8 @@ func TestWaitsIncludeThreadsAndChildren(t *testing.T) {
 		"10/task/10/children":  "20 30 ", // 30 has exited
 		"20/task/20/schedstat": "900 5000 7\n",
 		"20/task/21/schedstat": "900 3000 7\n",
+		"20/task/21/children":  "25 ", // each thread lists only those that it has started
+		"25/task/25/schedstat": "900 2000 7\n",
 		"40/task/40/schedstat": "900 9000 7\n",
 	} {
 		path := filepath.Join(proc, file)
@@ -151,7 +171,7 @@ func TestWaitsIncludeThreadsAndChildren(t *testing.T) {
 		}
 	}
 	got := readWaits(proc, 10)
-	if want := (threadWaits{"10": 1000, "20": 5000, "21": 3000}); !maps.Equal(got, want) {
+	if want := (threadWaits{"10": 1000, "20": 5000, "21": 3000, "25": 2000}); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if longest := got.since(threadWaits{"10": 0, "20": 4000}); longest != 3000 {

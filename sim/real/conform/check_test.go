@@ -108,6 +108,8 @@ func runCheck(t *testing.T, f family, c check) *trial {
 			fmt.Printf("repeating %s, because the machine has stalled it\n%s\n", name, tr.failure)
 		case attempt-stalls >= attemptsMax:
 			return tr
+		case c.level == wire && listed && tr.stalled.Load():
+			fmt.Printf("repeating %s, because a stall can hide its known difference\n", name)
 		case tr.isTimed && tr.deaths() == "":
 			fmt.Printf("repeating %s, because a delay can cause its failure\n%s\n", name, tr.failure)
 		case *knownList != "debian":

@@ -98,9 +98,9 @@ func readWaits(proc string, pid int) threadWaits {
 			if _, err := fmt.Sscan(string(b), &ran, &waited); err == nil {
 				waits[thread.Name()] = waited
 			}
+			children, _ := os.ReadFile(filepath.Join(tasks, thread.Name(), "children"))
+			pids = append(pids, strings.Fields(string(children))...)
 		}
-		children, _ := os.ReadFile(filepath.Join(tasks, pids[0], "children"))
-		pids = append(pids, strings.Fields(string(children))...)
 	}
 	return waits
 }
