@@ -41,8 +41,8 @@ type listing struct {
 	incarnation uint32
 	// confirmed is the advertised address if an ack has just arrived there, and otherwise invalid.
 	confirmed netip.AddrPort
-	// isOutdated is set if the members that reach only the confirmed address are at least as many
-	// as those that reach addr.
+	// isOutdated is set if the members that use only the confirmed address are at least as many
+	// as those whose pings arrive at addr. The package comment says which members count.
 	isOutdated bool
 }
 

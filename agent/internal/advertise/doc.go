@@ -26,7 +26,8 @@
 // The source address is the one from which the host sends to the peer. It counts only if a new
 // start would choose it, and if it is the new address of its row. A listing is a member's record of
 // this agent with another address, where the pings of members arrive at this agent. It is outdated
-// if at least as many of the tested members reach only the present address.
+// if at least as many of the tested members use only the present address: they reach it, and do not
+// list or do not reach the other one. Such a member counts only if one of the others reaches it.
 //
 // Only a retirement applies to an address that the operator has configured or bound. With a
 // network, the agent takes no address outside that network.

@@ -88,14 +88,14 @@ func (c *Checker) proveListing(ctx context.Context, s suspectedListing) {
 	}
 	h := hostState{addrs: addrs}
 	helpers := s.helpers(c.cfg.Views.Latest(), h)
-	silent, leadsHere := c.leadsHere(ctx, s.addr, helpers)
+	heard, silent, leadsHere := c.leadsHere(ctx, s.addr, helpers)
 	if !leadsHere {
 		return
 	}
-	l, d, heard := s.listing, c.shared.get(), len(helpers)-len(silent)
+	l, d := s.listing, c.shared.get()
 	// The test of the silent helpers takes seconds, so it runs only if it can prevent a yield.
-	if d.yieldsTo(time.Now(), l, h) && len(silent) >= heard {
-		l.isOutdated = c.countAcks(ctx, d.addr, addrsOf(silent)) >= heard
+	if d.yieldsTo(time.Now(), l, h) && len(silent) >= len(heard) {
+		l.isOutdated = c.countAcks(ctx, d.addr, addrsOf(c.reachedBy(ctx, heard[0], silent))) >= len(heard)
 	}
 	if l.isOutdated || (d.needsConfirmation(time.Now(), l, h) && c.isReachable(ctx, d.addr, helpers, h)) {
 		l.confirmed = d.addr
@@ -137,15 +137,17 @@ func (s *suspectedListing) helpers(view *membership.View, h hostState) []*member
 
 // leadsHere reports whether the pings of helpers for the local name at addr arrive at this agent,
 // and none of them is acked by another agent. A packet of this agent to addr would prove nothing,
-// because two hosts may have the same address. silent are the helpers of which no ping has arrived.
-func (c *Checker) leadsHere(ctx context.Context, addr netip.AddrPort, helpers []*membership.Member) (silent []*membership.Member, ok bool) {
+// because two hosts may have the same address. heard are the helpers of which a ping has arrived,
+// and silent the others.
+func (c *Checker) leadsHere(ctx context.Context, addr netip.AddrPort, helpers []*membership.Member) (heard, silent []*membership.Member, ok bool) {
+	name := c.cfg.Views.Latest().Local.Name
 	arrivals, wasHeard := 0, make([]bool, len(helpers))
 	for round := 0; round < listingRounds && arrivals < arrivalsMin && len(helpers) > 0 && ctx.Err() == nil; round++ {
 		var hasArrived, isTaken atomic.Bool
 		var wg sync.WaitGroup
 		for i, helper := range helpers {
 			wg.Go(func() {
-				isAcked, wasPinged := c.pingThrough(ctx, helper, addr)
+				isAcked, wasPinged := c.pingThrough(ctx, helper, name, addr)
 				if isAcked && wasPinged {
 					hasArrived.Store(true)
 					wasHeard[i] = true
@@ -156,27 +158,52 @@ func (c *Checker) leadsHere(ctx context.Context, addr netip.AddrPort, helpers []
 		}
 		wg.Wait()
 		if isTaken.Load() {
-			return nil, false
+			return nil, nil, false
 		}
 		if hasArrived.Load() {
 			arrivals++
 		}
 	}
 	for i, helper := range helpers {
-		if !wasHeard[i] {
+		if wasHeard[i] {
+			heard = append(heard, helper)
+		} else {
 			silent = append(silent, helper)
 		}
 	}
-	return silent, arrivals == arrivalsMin && ctx.Err() == nil
+	return heard, silent, arrivals == arrivalsMin && ctx.Err() == nil
 }
 
-// pingThrough asks helper to ping the local name at addr. It reports whether the helper has got an
-// ack, and whether this agent had a ping from the helper before that.
-func (c *Checker) pingThrough(ctx context.Context, helper *membership.Member, addr netip.AddrPort) (isAcked, wasPinged bool) {
-	name := c.cfg.Views.Latest().Local.Name
-	// HashiCorp Serf acks to Source, and the advertised address may be unreachable. With a
-	// SourceNode, the request would count as a sign of life of the other agent, if there is one.
-	request := swim.IndirectPing{Sequence: rand.Uint32(), Target: addr, Node: []byte(name), Source: addr}
+// reachedBy returns those of members that ack a ping of helper.
+//
+// A container on this host reaches docker0, and may have learned that address after a crash of this
+// agent. It must not outvote the other hosts, which reach neither docker0 nor the container.
+func (c *Checker) reachedBy(ctx context.Context, helper *membership.Member, members []*membership.Member) (reached []*membership.Member) {
+	isAcked := make([]bool, len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		wg.Go(func() {
+			for round := 0; round < listingRounds && !isAcked[i] && ctx.Err() == nil; round++ {
+				isAcked[i], _ = c.pingThrough(ctx, helper, m.Name, m.Addr)
+			}
+		})
+	}
+	wg.Wait()
+	for i, m := range members {
+		if isAcked[i] {
+			reached = append(reached, m)
+		}
+	}
+	return reached
+}
+
+// pingThrough asks helper to ping name at addr. It reports whether the helper has got an ack, and
+// whether this agent had a ping for name from the helper before that.
+func (c *Checker) pingThrough(ctx context.Context, helper *membership.Member, name string, addr netip.AddrPort) (isAcked, wasPinged bool) {
+	// The request has no Source, because HashiCorp Serf would ack there. The advertised address may
+	// be unreachable, and at addr a second agent would get the ack that reveals it. With a
+	// SourceNode, the request would count as a sign of life of that agent.
+	request := swim.IndirectPing{Sequence: rand.Uint32(), Target: addr, Node: []byte(name)}
 	var pinged atomic.Bool
 	results := make(chan bool, 1)
 	stop := c.cfg.Network.Tap(func(_ netip.AddrPort, _ time.Time, message []byte) bool {

@@ -30,6 +30,9 @@ type helpedBoot struct {
 	retired []netip.AddrPort
 }
 
+// hashiCorp is a helper that sends its ack to any Source that a request names.
+var hashiCorp = addr(20)
+
 // newHelpedBoot returns an agent that announces bridge, and has helpers as its members.
 func newHelpedBoot(t *testing.T, helpers map[netip.AddrPort]helping, isConfigured bool) *helpedBoot {
 	b := &helpedBoot{helpers: helpers, asked: make(map[netip.AddrPort]int)}
@@ -59,8 +62,14 @@ func (b *helpedBoot) Send(to netip.AddrPort, message []byte) error {
 	defer b.mu.Unlock()
 	request, err := swim.DecodeIndirectPing(message)
 	testutil.Require(b.t, err)
-	arrivesHere, isAcked := b.helpers[to](b.asked[to])
-	b.asked[to]++
+	arrivesHere, isAcked := false, request.Target != container // other hosts reach no container
+	if string(request.Node) == "web" {
+		arrivesHere, isAcked = b.helpers[to](b.asked[to])
+		b.asked[to]++
+	}
+	if to == hashiCorp && request.Source == request.Target {
+		isAcked = isAcked && arrivesHere // the ack goes where the ping went
+	}
 	deliver := func(tap diag.Tap, message []byte, does bool) {
 		if does {
 			tap(to, time.Now(), message)
@@ -100,6 +109,8 @@ func TestAddressIsRetiredOnlyIfItLeadsToThisAgent(t *testing.T) {
 		"probe precedes the ack of a second agent": {helpers: helpers{seed: func(n int) (bool, bool) { return n == 0, true }}},
 		"both hosts have the address":              {helpers: helpers{seed: reachesThisAgent, addr(3): reachesOtherAgent}},
 		"only this host leads it here":             {helpers: helpers{seed: reachesNothing, onThisHost: reachesThisAgent}},
+		"only a container leads it here":           {helpers: helpers{hashiCorp: reachesOtherAgent, container: reachesThisAgent}},
+		"former address at HashiCorp Serf":         {helpers: helpers{hashiCorp: reachesThisAgent}, isRetired: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -149,6 +160,9 @@ func TestAgentYieldsOnlyToMostMembers(t *testing.T) {
 		"one container reaches only the bridge": {
 			helpers:  helpers{seed: reachesThisAgent, addr(3): reachesThisAgent, container: reachesNothing},
 			reaching: []netip.AddrPort{container}, yields: true,
+		},
+		"one of two members is a container": {
+			helpers: helpers{seed: reachesThisAgent, container: reachesNothing}, reaching: []netip.AddrPort{container}, yields: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
