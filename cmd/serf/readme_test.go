@@ -15,7 +15,7 @@ func TestFiguresOfTheReadmeAreThoseOfMeasurements(t *testing.T) {
 	for _, tt := range []struct{ sentence, row string }{
 		{`An event reaches (\d+) real agents in FIGURE, against FIGURE with`, `an event reaches (\d+) agents in \| FIGURE \| FIGURE`},
 		{`Among (\d+) real agents, all others report a crashed one after FIGURE`, `(60) real agents, reported by all others \| FIGURE`},
-		{`A dead host takes FIGURE among 5 simulated`, `5 simulated members, reported by the first \|[^|]*\| FIGURE`},
+		{`a dead host comes after FIGURE among 5 simulated`, `5 simulated members, reported by the first \|[^|]*\| FIGURE`},
 		{`and FIGURE among 1,000`, `1,000 simulated members \|[^|]*\| FIGURE`},
 		{`In a simulated cluster of ([\d,]+), an idle member sends FIGURE`, `(10,000) \|[^|]*\| FIGURE`},
 	} {
