@@ -183,9 +183,11 @@ func (c *Checker) reachedBy(ctx context.Context, helper *membership.Member, memb
 	var wg sync.WaitGroup
 	for i, m := range members {
 		wg.Go(func() {
-			for round := 0; round < listingRounds && !isAcked[i] && ctx.Err() == nil; round++ {
-				isAcked[i], _ = c.pingThrough(ctx, helper, m.Name, m.Addr)
-			}
+			// The pings overlap. With the profile wan, a series of timeouts would outlast yieldTime.
+			isAcked[i] = c.reaches(ctx, m.Addr, func(swim.PathTest) bool {
+				acked, _ := c.pingThrough(ctx, helper, m.Name, m.Addr)
+				return acked
+			})
 		})
 	}
 	wg.Wait()

@@ -141,6 +141,7 @@ func TestAgentYieldsOnlyToMostMembers(t *testing.T) {
 	for name, c := range map[string]struct {
 		helpers  helpers
 		reaching []netip.AddrPort // the members that reach the advertised address
+		isWAN    bool
 		yields   bool
 	}{
 		"one member has been away": {
@@ -164,13 +165,20 @@ func TestAgentYieldsOnlyToMostMembers(t *testing.T) {
 		"one of two members is a container": {
 			helpers: helpers{seed: reachesThisAgent, container: reachesNothing}, reaching: []netip.AddrPort{container}, yields: true,
 		},
+		"container with the profile wan": {
+			helpers:  helpers{seed: reachesThisAgent, container: reachesNothing},
+			reaching: []netip.AddrPort{container}, isWAN: true, yields: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newHelpedBoot(t, c.helpers, false)
 				b.set(func() { b.reaching = c.reaching })
+				if c.isWAN {
+					b.cfg.ProbeTimeout = 3 * time.Second
+				}
 				b.NoteState(leased.Addr(), seed, b.stateWithListing(swim.Alive), true)
-				time.Sleep(time.Minute)
+				time.Sleep(30 * time.Second) // a disagreement may last that long
 				b.mu.Lock()
 				defer b.mu.Unlock()
 				taken, other := b.announced, b.retired
