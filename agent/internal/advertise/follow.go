@@ -193,7 +193,8 @@ func (f *follower) carryOut(result decision, h hostState, found finding) {
 	case logDisagree:
 		f.cfg.Log.PrintfLimited("listed elsewhere", journal.Warn, "agent",
 			"members list this agent at its former address %v and ignore its tags, because none is known to reach %v; "+
-				"restart this agent with -advertise=%[1]v%[3]s, or run serf leave and start it again if %[2]v is right",
+				"restart this agent with -advertise=%[1]v%[3]s; if %[2]v is right, "+
+				"run serf leave, wait until the members list this agent as left, and start it again",
 			listed, addr, h.addrs.OrNetwork(listed.Addr()))
 	case logMissing:
 		warn("host no longer has the advertised address %v", old)
