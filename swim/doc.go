@@ -122,6 +122,7 @@
 //   - [EventJoin], [EventUpdate]: a member is alive, or has changed. The field Info has its Name,
 //     Addr and Meta. The first event of a node is the join of the local member.
 //   - [EventLeave]: the member in Info has failed, or has left if the field Left is set.
+//     [Node.Leave] also causes this event, for the local member.
 //   - [EventExchange]: a Join has ended. The field Exchange has the value that Join has returned,
 //     and Err is nil if the join has succeeded.
 //   - [EventLeft]: the leave has been broadcast. After [Node.Leave], keep driving the node until
@@ -137,7 +138,8 @@
 //
 // A node does not repeat a failed Join, and soon stops contacting dead members. The two sides of a
 // long partition therefore stay apart. To bring them together again, choose some addresses as
-// seeds, and keep calling [Node.JoinSeed] for each seed that is not an alive member.
+// seeds, and keep calling [Node.JoinSeed] for each seed that is not an alive member. A seed is
+// alive if an entry of View().Members has its address in Info.Addr and the Status [Alive].
 //
 // # Model
 //

@@ -22,12 +22,16 @@ import (
 //     node.Leave in a function that you pass to input. Then wait some seconds for EventLeft before
 //     you call stop.
 //   - Repeated joins. A failed Join is not repeated, and the two sides of a long partition stay
-//     apart. Call node.JoinSeed in the same way from time to time, for each seed that is not alive.
+//     apart. Call node.JoinSeed in the same way from time to time, for each seed that is not
+//     alive: no entry of node.View().Members has its address in Info.Addr and the Status Alive.
 //   - Encryption. Any host that reaches the port can join, and can forge messages. Pass a keyring
 //     instead of nil to SealPacket, SealStream, OpenPacket and NewScanner. Also pass
-//     envelope.NewNonceCounter to NewSealer, with a seed from crypto/rand.
+//     envelope.NewNonceCounter to NewSealer, with a seed from crypto/rand. If a joiner has a wrong
+//     key or none, its Join fails only with EOF. The log of the contacted member has the reason.
 //
-// It also logs every rejected packet and stream, so a peer can fill the log.
+// The driver logs every rejected packet and stream, so a peer can fill the log. It dials from the
+// local address that the system selects, which need not be the bound one. For example, a rejected
+// stream of a driver that is bound to 127.0.0.2 is logged as coming from 127.0.0.1.
 type driver struct {
 	sockets *transport.Net
 	onEvent func(*swim.Event) // must neither block nor call input

@@ -40,11 +40,15 @@ func (p *peer) addInState(a *agentProc, state int, members ...alive) {
 			}
 			p.t.eventually("each is "+stateNames[step], func() (any, bool) {
 				table := a.table()
-				return table, !slices.ContainsFunc(members, func(x alive) bool {
-					// The agent's own probe can fail meanwhile.
-					n, isListed := table.node(x.Node)
-					return !isListed || n.State < step
-				})
+				for _, x := range members {
+					switch n, isListed := table.node(x.Node); {
+					case !isListed:
+						return plain(fmt.Sprintf("the member %q is missing in %s", x.Node, show(table))), false
+					case n.State < step: // the agent's own probe can cause a later state
+						return plain(fmt.Sprintf("the member %q has an earlier state in %s", x.Node, show(table))), false
+					}
+				}
+				return nil, true
 			})
 		}
 	}

@@ -111,8 +111,16 @@ func run(m *testing.M) (status int, err error) {
 	// With a thread for each core, a check that decodes a large table would delay the acks of all
 	// peers, for seconds on a busy machine.
 	runtime.GOMAXPROCS(max(activeMax, runtime.NumCPU()))
+	if err := omitTestsOfSuite(); err != nil {
+		return 0, err
+	}
 	status = m.Run()
 	stopShared()
+	if status == 0 && len(results.list) == 0 && expectsVerdicts() {
+		err := fmt.Errorf("FAIL: no check has run: -test.run=%q selects none at these levels and sections; "+
+			"sim/real/conform/checks.txt has the name, level and section of each check", testFlag("run"))
+		return 0, errors.Join(err, writeJUnit(junitFile, []verdict{failedStart(err.Error())}))
+	}
 	summary := either(*levelList == "", summaryBySubject, summaryByLevel)
 	fmt.Print(summary(results.list), summaryOfUndecided(results.list))
 	if err := writeJUnit(junitFile, results.list); err != nil || status != 0 {

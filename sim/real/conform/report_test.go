@@ -65,3 +65,72 @@ func TestSummaryIsBySubjectUnlessALevelIsNamed(t *testing.T) {
 	out, _ = runSuite(t, append(args, "-level=all")...)
 	wantTexts(t, out, "\nlevel  ", "\ninterface  ")
 }
+
+func TestRuleIsUntestedIfItsPreparationFails(t *testing.T) {
+	for untested, run := range map[bool]func(*trial){
+		true: func(t *trial) { t.prepare("p1 joins", func() { t.failf("no reply") }) },
+		false: func(t *trial) {
+			t.prepare("p1 joins", func() {})
+			t.failf("no ack")
+		},
+	} {
+		tr := newTrial("name", "")
+		tr.attempt(run)
+		if text := judge(packetChecks[0], tr).text; strings.Contains(text, "rule:     (not tested") != untested {
+			t.Errorf("with a failed preparation: %v, the report is\n%s", untested, text)
+		}
+	}
+}
+
+// runElsewhere runs the checks of our agent outside the folder of the package, like bin/conform.
+func runElsewhere(t *testing.T, args ...string) (out string, ok bool) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(self, append(args, "-agent="+process.Ours)...)
+	cmd.Dir = t.TempDir()
+	b, err := cmd.CombinedOutput()
+	return string(b), err == nil
+}
+
+func TestRunWithoutAnyCheckFails(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
+	for _, args := range [][]string{
+		{"-test.run=TestGosip"},
+		{"-test.run=TestGossip/4.1/misspelled", "-level=wire"},
+		{"-test.run=TestCLI", "-level=wire"},
+	} {
+		junit := writeFile(t, "report.xml", "an earlier report")
+		out, ok := runElsewhere(t, append(args, "-junit="+junit)...)
+		wantTexts(t, out, "no check has run")
+		if suites := readJUnit(t, junit).Suites; ok || len(suites) != 1 || suites[0].Failures != 1 {
+			t.Errorf("%v: the run or its report shows a success", args)
+		}
+	}
+}
+
+func TestOnlyChecksRunOutsideThePackageFolder(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
+	out, ok := runElsewhere(t, "-level=wire", "-section=tags", "-test.v", "-test.skip=Outside")
+	if !ok || !strings.Contains(out, "passed\tTestSerf/") || strings.Contains(out, "TestListOfChecks") {
+		t.Error(out)
+	}
+}
+
+// The agent rejects the versions of the second member.
+func TestFailedPreparationNamesTheMissingMember(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
+	tr := newTrial("name", t.TempDir())
+	defer tr.finish()
+	tr.attempt(func(t *trial) {
+		a, p := t.cluster()
+		rejected := p.silentMember("y", 1)
+		rejected.Vsn = []byte{9, 1, 9, 9, 1, 9}
+		p.addInState(a, stateAlive, p.alive(1), rejected)
+	})
+	wantTexts(t, tr.failure, `the member "y" is missing`)
+}

@@ -3,7 +3,9 @@
 package conform
 
 import (
+	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 )
@@ -57,4 +59,32 @@ func parseSelection(levelList, sectionList string) (s selection, err error) {
 		s.anchors = append(s.anchors, anchor)
 	}
 	return s, nil
+}
+
+// testFlag returns the value of a flag of package testing.
+func testFlag(name string) string { return flag.Lookup("test." + name).Value.String() }
+
+// inPackageFolder reports whether the working directory is the one that go test uses.
+func inPackageFolder() bool {
+	_, err := os.Stat("../conform/checks.txt")
+	return err == nil
+}
+
+// omitTestsOfSuite makes -test.run select only the checks if it is empty and the program runs
+// outside its folder, as bin/conform does. The tests of the suite itself would fail there.
+func omitTestsOfSuite() error {
+	if testFlag("run") != "" || inPackageFolder() {
+		return nil
+	}
+	var names []string
+	for _, f := range families {
+		names = append(names, f.name)
+	}
+	return flag.Set("test.run", "^Test("+strings.Join(names, "|")+")$")
+}
+
+// expectsVerdicts reports whether a run without any check is a mistake, such as a misspelled name
+// in -test.run. Without -level, go test may select only tests of the suite itself.
+func expectsVerdicts() bool {
+	return testFlag("list") == "" && (*levelList != "" || !inPackageFolder())
 }

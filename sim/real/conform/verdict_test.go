@@ -55,7 +55,11 @@ var results struct {
 // judge returns the verdict for the last run of a check.
 func judge(c check, tr *trial) verdict {
 	v := verdict{check: c, fullName: tr.name}
-	rule := fmt.Sprintf("rule:     %s\nlevel:    %s\nsource:   %s\n", c.statement, c.level, c.section.link())
+	statement := c.statement
+	if tr.failure != "" && tr.preparation != "" {
+		statement = "(not tested, because the preparation has failed) " + statement
+	}
+	rule := fmt.Sprintf("rule:     %s\nlevel:    %s\nsource:   %s\n", statement, c.level, c.section.link())
 	difference, listed := differences[tr.name]
 	switch {
 	case tr.failure == "" && (!listed || difference.timing):
