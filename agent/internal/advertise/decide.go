@@ -52,6 +52,7 @@ type action uint8
 const (
 	keep        action = iota
 	replaceLost        // announce the new address
+	unfloat            // announce the new address
 	correct            // announce the new address; also for the way back and forth
 	yield              // announce the new address
 	retire             // make the members drop the listed address
@@ -130,8 +131,8 @@ func (d *decider) allows(ip netip.Addr) bool {
 func (d *decider) change(why action, ip netip.Addr) decision {
 	old := d.addr
 	d.addr, d.former = netip.AddrPortFrom(ip, old.Port()), old.Addr()
-	// Only after a loss is the new address a guess. Otherwise, packets have just arrived there.
-	d.isProvisional, d.isReached = false, why != replaceLost
+	// After a correction or a yield, packets have just arrived at the new address.
+	d.isProvisional, d.isReached = false, why == correct || why == yield
 	d.lostAt, d.yieldsUntil, d.restartAddr, d.retired = time.Time{}, time.Time{}, netip.Addr{}, listing{}
 	if ip != d.first && ip != d.corrected {
 		d.first, d.corrected = netip.Addr{}, netip.Addr{}
@@ -151,6 +152,12 @@ func (d *decider) onHost(now time.Time, h hostState) decision {
 	if !h.addrs.Has(d.addr.Addr()) {
 		return d.onLost(now, h)
 	}
+	if ip := d.ownMatch(h); d.allows(ip) {
+		result := d.change(unfloat, ip)
+		result.asksMembers = true // the floating address still responds
+		d.noteHost(h)
+		return result
+	}
 	d.noteHost(h)
 	result := decision{old: d.addr}
 	if h.addrs.Has(d.former) {
@@ -168,6 +175,26 @@ func (d *decider) onHost(now time.Time, h hostState) decision {
 		d.restartAddr, result.action = h.choice, logRestart
 	}
 	return result
+}
+
+// ownMatch returns the address in the network that replaces a floating one, if there is one.
+//
+// The agent may have taken a floating address while its lease was missing, and that address can
+// move to another host. But some providers assign every address with /32, and a later bridge for
+// containers must not replace such an address. So only the previous address counts, or one whose
+// subnet contains the floating address.
+func (d *decider) ownMatch(h hostState) netip.Addr {
+	if !d.network.IsValid() || h.hasOwn(d.addr.Addr()) {
+		return netip.Addr{}
+	}
+	candidates := slices.DeleteFunc(slices.Clone(h.addrs), func(a hostaddr.Addr) bool {
+		return a.IsFloating() || (a.IP() != d.former && !a.Prefix.Contains(d.addr.Addr()))
+	})
+	match, err := candidates.InNetwork(d.network)
+	if err != nil {
+		return netip.Addr{}
+	}
+	return match.IP()
 }
 
 // noteHost keeps what successor needs to know about a host that has the advertised address.

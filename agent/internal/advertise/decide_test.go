@@ -195,8 +195,29 @@ var histories = []struct{ name, setting, start, inputs string }{
 		host own alias
 		listed 10.9.0.100 => retire ask`},
 	{"late lease beside a shared address", "10.9.0.0/24", "10.9.0.200", `
-		host own shared
-		unreached 10.9.0.3 => correct 10.9.0.3`},
+		host own shared => unfloat 10.9.0.3 ask`},
+	{"start with only a floating address", "10.9.0.0/24", "10.9.0.100", `
+		host alias
+		reached
+		host bond alias => unfloat 10.9.0.8 ask
+		listed 10.9.0.100 => retire ask`},
+	{"long lapse beside a floating address", "10.9.0.0/24", "10.9.0.3", `
+		host own alias
+		host alias => replaceLost 10.9.0.100
+		wait 1h
+		host own alias => unfloat 10.9.0.3 ask
+		listed 10.9.0.100 => retire ask
+		host own alias => keep ask
+		host own alias`},
+	{"lapse beside a floating address of another subnet", "10.0.0.0/8", "10.9.0.3", `
+		host own service
+		host service => replaceLost 10.7.0.1
+		host own service podman => unfloat 10.9.0.3 ask`},
+	{"bridge beside the only address, which has /32", "10.0.0.0/8", "10.9.0.100", `
+		host alias
+		host podman alias`},
+	{"bound floating address", "bind 10.9.0.100", "10.9.0.100", `
+		host own alias`},
 	{"no correction out of the network", "10.9.0.0/24", "10.9.0.3", `
 		host vpn own
 		unreached 100.64.0.2`},
@@ -204,9 +225,9 @@ var histories = []struct{ name, setting, start, inputs string }{
 		host own public
 		listed 203.0.113.3 => retire ask`},
 	{"yield in the network", "10.9.0.0/24", "10.9.0.3", `
-		host own alias
-		host alias => replaceLost 10.9.0.100
-		host own alias => keep ask
+		host own lease
+		host lease => replaceLost 10.9.0.7
+		host own lease => keep ask
 		listed 10.9.0.3 => yield 10.9.0.3`},
 
 	{"Docker is installed and removed", "", "10.9.0.3", `
@@ -226,10 +247,11 @@ var hostAddrs = map[string]string{
 	"own": "10.9.0.3/24 eth1", "lease": "10.9.0.7/24 eth1", "alias": "10.9.0.100/32 eth1", "bond": "10.9.0.8/24 bond0",
 	"public": "203.0.113.3/24 eth0", "docker": "172.17.0.1/16 docker0", "vpn": "100.64.0.2/24 wg0", "ipv6": "fd00::3/64 eth1",
 	"shared": "10.9.0.200/32 lo", "localhost": "127.0.0.1/8 lo", "overlay": "10.244.1.0/32 flannel.1", "podman": "10.88.0.1/16 podman0",
+	"service": "10.7.0.1/32 eth1",
 }
 
 var actionNames = map[action]string{
-	keep: "keep", replaceLost: "replaceLost", correct: "correct", yield: "yield", retire: "retire",
+	keep: "keep", replaceLost: "replaceLost", unfloat: "unfloat", correct: "correct", yield: "yield", retire: "retire",
 	logMissing: "logMissing", logPresent: "logPresent", logRestart: "logRestart", logDisagree: "logDisagree",
 }
 

@@ -9,6 +9,9 @@
 //	----------  -----------------------------------------------  ---------------------------
 //	loss        The host lacks the address, and has a successor  the successor
 //	            (transport.AdvertisedAddr, or the network).
+//	unfloat     With a network, the address is floating. The     that other address
+//	            host has another one that is not: the previous
+//	            address, or one in the same subnet.
 //	correction  No other host has reached the first address. A   the source address
 //	            peer reaches only the source address, and other
 //	            members do not reach the first address either.

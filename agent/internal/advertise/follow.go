@@ -174,7 +174,7 @@ func (f *follower) carryOut(result decision, h hostState, found finding) {
 	addr, old, listed := f.shared.get().addr, result.old.Addr(), found.listing.addr
 	warn := func(format string, args ...any) { f.cfg.Log.Printf(journal.Warn, "agent", format, args...) }
 	switch result.action {
-	case replaceLost:
+	case replaceLost, unfloat:
 		warn("host address changed to %v (was %v), announcing it to the cluster", addr.Addr(), old)
 		f.cfg.Announce(addr)
 	case correct:
