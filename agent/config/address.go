@@ -171,7 +171,8 @@ func (c Config) checkListenHosts() error {
 
 // AdvertiseWarnings returns a warning if no member can reach the advertised address. HashiCorp Serf
 // accepts such addresses, too. For a network, it returns a warning if the host has no address in it
-// now, or if several interfaces have one.
+// now, or if several interfaces have one. It also warns of a network of the host without its prefix
+// length.
 func (c Config) AdvertiseWarnings() []string {
 	if namesNetwork(c.Advertise) {
 		return c.networkWarnings()
@@ -187,8 +188,9 @@ func (c Config) AdvertiseWarnings() []string {
 		return []string{fmt.Sprintf("members cannot reach this agent at %s, so it chooses another address; %s", ip, remedy)}
 	case ip.IsMulticast() || ip == broadcast:
 		return []string{fmt.Sprintf("members cannot reach this agent at %s; %s", ip, remedy)}
+	default:
+		return missingLengthWarnings(ip.Unmap())
 	}
-	return nil
 }
 
 // AddressTimeout returns how long a start should wait for the address that MissingAddress reports.

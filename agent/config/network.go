@@ -97,6 +97,30 @@ func (c Config) networkWarnings() []string {
 	return []string{fmt.Sprintf("the agent cannot start now, because %v; %s", err, remedy)}
 }
 
+// missingLengthWarnings returns a warning if the advertised address ip is that of a network of the
+// host, such as 10.0.0.0 for 10.0.0.0/24. The load balancers would send requests to that address.
+func missingLengthWarnings(ip netip.Addr) []string {
+	// Only a network with at least two host bits has an address of its own. Most addresses do not
+	// end with two zero bits, and so need no list of the host's addresses.
+	const hostBitsMin = 2
+	lengthMax := ip.BitLen() - hostBitsMin
+	if !ip.IsValid() || netip.PrefixFrom(ip, lengthMax).Masked().Addr() != ip {
+		return nil
+	}
+	list, _ := hostaddr.Read() // without the list, nothing points to a mistake
+	if list.Has(ip) {
+		return nil
+	}
+	for _, a := range list {
+		if network := a.Prefix.Masked(); network.Addr() == ip && network.Bits() <= lengthMax {
+			return []string{fmt.Sprintf("the advertised address %v is not an address of this host, "+
+				"but that of its network on %s; add the prefix length: set 'advertise' (-advertise) to %v",
+				ip, a.Interface.Name, network)}
+		}
+	}
+	return nil
+}
+
 // misplacedHint returns a hint if text, the rejected value of the key called name, suits another
 // one of the keys that select the agent's address.
 func misplacedHint(name, text string) string {

@@ -50,6 +50,20 @@ func TestNetworkWithoutAnAddressIsOnlyAWarning(t *testing.T) {
 	}
 }
 
+func TestNetworkWithoutItsLengthIsAWarning(t *testing.T) {
+	for _, advertise := range []string{"127.0.0.0", "127.0.0.0:7000"} {
+		c := withAddresses("0.0.0.0", "", advertise)
+		testutil.Require(t, c.Check())
+		if got := c.AdvertiseWarnings(); len(got) != 1 || !strings.HasSuffix(got[0], " 127.0.0.0/8") {
+			t.Errorf("%s: got the warnings %q, want one that names the network", advertise, got)
+		}
+	}
+	// The last one stands for the outer address of a NAT device.
+	for _, advertise := range []string{"", "localhost", "127.0.0.1", "127.0.0.4", "198.51.100.128"} {
+		testutil.WantList(t, "warnings for "+advertise, withAddresses("0.0.0.0", "", advertise).AdvertiseWarnings())
+	}
+}
+
 func TestMistakesWithNetworksNameTheRemedy(t *testing.T) {
 	lo := loopback(t)
 	for _, tt := range []struct{ bind, iface, advertise, want string }{
