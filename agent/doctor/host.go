@@ -165,6 +165,16 @@ func (r *run) advertised() netip.AddrPort {
 	return addr
 }
 
+// knownIP returns the advertised IP address for the checks that follow checkConfig. It is not valid
+// if Validate has rejected the address of the start, for example because the interface of the
+// advertised network is down. The agent would not announce another address of the host instead.
+func (r *run) knownIP() netip.Addr {
+	if r.Agent == nil && r.isStartJudged.Load() {
+		return netip.Addr{}
+	}
+	return r.advertised().Addr()
+}
+
 // isAddressConfigured reports whether the operator has chosen the advertised IP address. For
 // 0.0.0.0 and ::, the agent chooses one.
 func (r *run) isAddressConfigured() bool {
@@ -197,7 +207,10 @@ func (r *run) checkName() {
 		return
 	}
 	name := r.Node
-	unique := "node-" + strings.NewReplacer(".", "-", ":", "-").Replace(r.advertised().Addr().String())
+	unique := "NAME"
+	if ip := r.knownIP(); ip.IsValid() {
+		unique = "node-" + strings.NewReplacer(".", "-", ":", "-").Replace(ip.String())
+	}
 	remedy := fmt.Sprintf("set -node=%s, or another unique name", unique) + restartsHere
 	switch {
 	case name == "", name == "localhost", strings.HasPrefix(name, "localhost."):

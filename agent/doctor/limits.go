@@ -76,7 +76,7 @@ const packetBytesDefault = 1400
 // checkMTU warns if the longest packets do not fit into the network of the advertised address. The
 // tests between members show whether they arrive nevertheless, so it runs only without these.
 func (r *run) checkMTU() {
-	ip := r.advertised().Addr()
+	ip := r.knownIP()
 	addrs, _ := hostaddr.Read() // conclusion.address reports the error
 	l, ok := hostLinks(addrs)[ip]
 	isFullTest := r.Agent != nil && !r.options.Quick

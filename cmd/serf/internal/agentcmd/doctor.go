@@ -32,6 +32,12 @@ func (c Command) Doctor(running bool) *doctor.Doctor {
 	resolved, _ := checked.Resolve() // examine has reported the error
 	cfg := doctorConfig(checked, resolved)
 	cfg.Running = running
+	// The result for a join address, and its remedy, depend on the address of the agent.
+	if advertisesNetwork(checked) && !resolved.Advertise.IsValid() && len(cfg.Seeds) > 0 {
+		cfg.Seeds = nil
+		problems = append(problems, doctor.Check{ID: "seeds", Result: doctor.Skip,
+			Text: "the join addresses were not tested, because no address in " + checked.Advertise + " is selected"})
+	}
 	cfg.Validate = func() []doctor.Check { return problems }
 	return doctor.New(cfg)
 }
