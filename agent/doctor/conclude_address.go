@@ -266,7 +266,7 @@ func (c *conclusion) nameConflicts() {
 			check.Text = fmt.Sprintf("members list this agent at its former address %v and ignore its tags, "+
 				"because none is known to reach %v", conflict.Claimant, c.local.advertised)
 			check.Remedy = "correct -advertise and restart this agent; if the new address is right, " +
-				"run serf leave, wait until the members list the agent as left, and start it again"
+				"run serf leave, wait until the members list the agent as left, and start it again" + restartsHere
 		case conflict.current && conflict.Name == c.local.name:
 			c.nameTaken = true
 			check.Text = fmt.Sprintf("another agent also uses the name %s: %v", name, conflict.Claimant)

@@ -183,7 +183,8 @@ func (c *Checker) reachedBy(ctx context.Context, helper *membership.Member, memb
 	var wg sync.WaitGroup
 	for i, m := range members {
 		wg.Go(func() {
-			// The pings overlap. With the profile wan, a series of timeouts would outlast yieldTime.
+			// The pings overlap. With the profile wan, a series of timeouts would
+			// outlast yieldTime.
 			isAcked[i] = c.reaches(ctx, m.Addr, func(swim.PathTest) bool {
 				acked, _ := c.pingThrough(ctx, helper, m.Name, m.Addr)
 				return acked

@@ -230,8 +230,59 @@ func TestAdvertisedNetwork(t *testing.T) {
 			w.restart([]agent{a}, w.part(remedy, `or (-advertise=[\d./]+)`))
 			w.cured(a)
 		},
+		"former-address-is-right": func(w *world) {
+			a, remedy := w.restartAtAbsentAddress()
+			w.part(remedy, "correct -advertise and restart this agent")
+			w.restart([]agent{a}, "-advertise="+a.Host.Addr)
+			w.cured(a, "-quick")
+		},
+		"new-address-is-right": func(w *world) {
+			a, remedy := w.restartAtAbsentAddress()
+			w.paste(a, w.part(remedy, "serf leave"))
+			_, err := a.Wait(process.Timeout)
+			w.must(err)
+			seed := w.Agents[0]
+			seed.AwaitLog(w, "EventMemberLeave: "+a.Node)
+			a.Host.IP("addr add " + absentAddr + "/16 dev eth0")
+			w.Join(a)
+			seed.AwaitLog(w, "EventMemberJoin: "+a.Node+" "+absentAddr)
+			w.cured(a, "-quick")
+		},
+		"lapse-beside-a-floating-address": func(w *world) {
+			const floating = "10.91.9.2"
+			seed, a := w.start(1)[0], w.addRented("-advertise="+clusterNetwork)
+			a.Host.IP("addr add "+floating+"/32 dev eth0", "route add "+seed.Host.Addr+" dev eth0 src "+floating)
+			w.Join(a)
+			w.AwaitAgreement()
+			a.Host.IP("addr del " + a.Host.Addr + "/16 dev eth0")
+			seed.AwaitLog(w, "EventMemberJoin: "+a.Node+" "+floating)
+			a.Host.IP("addr add " + a.Host.Addr + "/16 dev eth0")
+			process.Eventually(w, "the return to the host's own address", func() error {
+				if out := seed.MustRun(w, "members", "-status=alive", "-name="+a.Node); !strings.Contains(out, a.Bind) {
+					return fmt.Errorf("got %s", out)
+				}
+				return nil
+			})
+		},
 		"docker-installed-later": dockerInstalledLater,
 	})
+}
+
+// absentAddr is in clusterNetwork, but no host has it.
+const absentAddr = "10.91.9.9"
+
+// restartAtAbsentAddress restarts an agent with absentAddr before the members have noticed its
+// crash. It returns the findings of doctor with their remedies.
+func (w *world) restartAtAbsentAddress() (a agent, remedy string) {
+	w.start(2)
+	a = w.addRented()
+	w.Join(a)
+	w.AwaitAgreement()
+	// A refused connection would let the members declare the failure sooner.
+	a.Host.Filter("out tcp flags rst drop")
+	w.restart([]agent{a}, "-advertise="+absentAddr)
+	a.Host.Heal()
+	return a, describe(w.awaitFinding(a, "and ignore its tags").Checks...)
 }
 
 // dockerInstalledLater follows the warning of an agent without "advertise".
