@@ -230,7 +230,9 @@ func TestHosts(t *testing.T) {
 			w.must(m[1].Host.Do(func() error { return flood(m[0].Bind) }))
 			w.must(m[0].Signal(syscall.SIGCONT))
 			w.AwaitAgreement()
-			w.diagnose(m[0], "buffer: .*packets were dropped.* => .*restart", "maybe trouble: .*packets_dropped")
+			// On a busy machine, the flood takes so long that doctor also reports the pause.
+			w.diagnose(m[0], "buffer: .*packets were dropped.* => .*restart", "maybe trouble: .*packets_dropped",
+				"maybe delay: this agent did not run for")
 			w.follow("a restart of the agent resets the count")
 			w.restart(m[:1])
 			w.cured(m[0])
