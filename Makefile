@@ -121,7 +121,7 @@ test-386: ## run the fast tests of the protocol as 32-bit programs (on amd64)
 	GOARCH=386 $(TEST) -tags $(TAGS) -short $(call timeout,10m) $(PURE:%=./%)
 
 # The parts of test-real. .ci/run knows which of them can run concurrently.
-REAL_PARTS := check-deb check-release check-recipes check-packages check-suites check-theirs
+REAL_PARTS := check-deb check-release check-recipes check-shop check-packages check-suites check-theirs
 test-real $(REAL_PARTS): export REQUIRE_TEST_TOOLS = 1
 test-real: ## run the tests with real programs: Debian's serf, systemd, nginx, Wine and others (root)
 	@test "$$(id -u)" = 0 || { echo 'make test-real needs root, for network namespaces and mounts' >&2; exit 1; }
@@ -134,8 +134,13 @@ REAL_SHORT = BUILT_SERF=$(CURDIR)/bin/tested/serf $(REAL) -short -p 1 -timeout 1
 bin/tested/serf: always
 	$(GO) build -tags $(BUILD_TAGS) -o $@ ./cmd/serf
 
-check-recipes: bin/tested/serf ## run the tutorial and the recipes of the manual as they are printed (root)
-	$(REAL_SHORT) ./sim/real/recipes
+SHOP := Recipes/An_application_server
+check-recipes: bin/tested/serf ## run the tutorial and the recipes of the manual as they are printed, except the shop (root)
+	$(REAL_SHORT) -skip $(SHOP) ./sim/real/recipes
+
+# Beside other tests, Django gets so little processor time that its checks time out, and a release rightly fails.
+check-shop: bin/tested/serf ## take Django and four load balancers through releases and a loss of power (root)
+	$(REAL_SHORT) -run $(SHOP) ./sim/real/recipes
 
 # The other tests of these packages belong to "make test".
 check-packages: ## run the tests with real programs that are outside sim/real (root)
@@ -261,7 +266,7 @@ suite_conform-wrong = $(REAL) -v -timeout 0 -run WrongAgents ./sim/real/conform 
 # check that what worked with the last release still works; needs the git history
 suite_compat = $(REAL) -timeout 15m ./sim/real/compat
 # count the requests that Django loses behind each load balancer in releases and faults, about 6 min (root)
-suite_shop = $(REAL) -v -timeout 30m -run 'Recipes/An_application_server|CostOf' ./sim/real/recipes
+suite_shop = $(REAL) -v -timeout 30m -run '$(SHOP)|CostOf' ./sim/real/recipes
 # run the shortest scenarios of make lab (root)
 suite_lab-quick = $(call run_lab,4,-short)
 # compare times and traffic of real agents and simulated members, about 5 min (root)
