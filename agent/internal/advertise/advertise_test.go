@@ -1,6 +1,7 @@
 package advertise
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"slices"
@@ -38,8 +39,14 @@ func (l *fakeAddr) addrs() (hostaddr.List, error) {
 	return onInterface(l.has...), nil
 }
 
-func (*fakeAddr) choose() netip.Addr                    { return netip.Addr{} }
-func (l *fakeAddr) track(netip.AddrPort) advertisedAddr { return l }
+func (*fakeAddr) choose() netip.Addr { return netip.Addr{} }
+
+func (l *fakeAddr) track(netip.AddrPort) advertisedAddr {
+	if l.Lost() {
+		return nil
+	}
+	return l
+}
 
 // onInterface returns the addresses of a host that has only one interface.
 func onInterface(addrs ...netip.AddrPort) (list hostaddr.List) {
@@ -72,9 +79,8 @@ func TestNewHostAddressIsAnnounced(t *testing.T) {
 		announced.Store(addr(1))
 		l := &fakeAddr{addr: addr(1), has: []netip.AddrPort{addr(1)}}
 		changed := make(chan struct{})
-		c := NewChecker(Config{Enabled: true, Advertised: addr(1), Bound: anyAddr, Log: log, Announce: func(to netip.AddrPort) { announced.Store(to) }})
-		c.host = l
-		go c.newFollower().run(t.Context(), changed)
+		c := newChecker(Config{Enabled: true, Advertised: addr(1), Bound: anyAddr, Log: log, Announce: func(to netip.AddrPort) { announced.Store(to) }}, l)
+		go c.follower.run(t.Context(), changed)
 		check := func(at netip.AddrPort, lines ...string) {
 			t.Helper()
 			<-time.After(3*addrCheckInterval + time.Second)
@@ -101,6 +107,22 @@ func TestNewHostAddressIsAnnounced(t *testing.T) {
 			t.Errorf("advertised address %v a second after a notification, want %v", got, addr(3))
 		}
 	})
+}
+
+func TestAddressThatIsLostDuringTheStartIsReplaced(t *testing.T) {
+	l := &fakeAddr{addr: addr(1), has: []netip.AddrPort{addr(1)}}
+	var announced netip.AddrPort
+	c := newChecker(Config{
+		Enabled: true, Advertised: addr(1), Bound: anyAddr, Log: journal.New(journal.Options{}),
+		Announce: func(to netip.AddrPort) { announced = to },
+	}, l)
+	l.set(addr(2))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // Follow then looks at the host once
+	c.Follow(ctx)
+	if announced != addr(2) {
+		t.Errorf("announced %v, want %v", announced, addr(2))
+	}
 }
 
 func TestPublicAddressWarnings(t *testing.T) {

@@ -73,9 +73,10 @@ type Config struct {
 
 // Checker tests the advertised address, and holds the state of the package.
 type Checker struct {
-	cfg    Config
-	host   host
-	shared shared
+	cfg      Config
+	host     host
+	shared   shared
+	follower *follower // nil unless cfg.Enabled
 
 	findings  chan finding          // to the follower
 	suspected chan suspectedListing // to proveListings
@@ -88,11 +89,19 @@ type Checker struct {
 }
 
 // NewChecker returns a Checker that has tested nothing.
-func NewChecker(cfg Config) *Checker {
-	return &Checker{
-		cfg: cfg, host: realHost{cfg.Bound}, shared: shared{decider: newDecider(time.Now(), netaddr.Unmap(cfg.Advertised), &cfg)},
+func NewChecker(cfg Config) *Checker { return newChecker(cfg, realHost{cfg.Bound}) }
+
+func newChecker(cfg Config, h host) *Checker {
+	c := &Checker{
+		cfg: cfg, host: h, shared: shared{decider: newDecider(time.Now(), netaddr.Unmap(cfg.Advertised), &cfg)},
 		findings: make(chan finding), suspected: make(chan suspectedListing, 1), newAddr: make(chan struct{}, 1),
 	}
+	if cfg.Enabled {
+		// The successor of an address depends on its interface. If the host loses the address while
+		// the agent starts, Follow could no longer find that out.
+		c.follower = c.newFollower()
+	}
+	return c
 }
 
 // NewAddr has a token when the host has got a better address than the one that the agent has

@@ -54,10 +54,9 @@ func newBoot(t *testing.T, changes ...func(*Config)) *boot {
 	for _, change := range changes {
 		change(&cfg)
 	}
-	b.Checker = NewChecker(cfg)
-	b.host = b
+	b.Checker = newChecker(cfg, b)
 	b.publish(bridge)
-	go b.newFollower().run(t.Context(), nil)
+	go b.follower.run(t.Context(), nil)
 	synctest.Wait()
 	return b
 }

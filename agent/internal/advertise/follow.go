@@ -32,8 +32,7 @@ func (c *Checker) Follow(ctx context.Context) {
 		return
 	}
 	var changed <-chan struct{}
-	f := c.newFollower()
-	if f.watchesHost {
+	if c.follower.watchesHost {
 		if w, err := addrwatch.New(); err == nil {
 			defer w.Close()
 			changed = w.C
@@ -42,7 +41,7 @@ func (c *Checker) Follow(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { c.proveListings(ctx) })
-	f.run(ctx, changed)
+	c.follower.run(ctx, changed)
 }
 
 // finding is evidence from the network, as an input of the decider.
