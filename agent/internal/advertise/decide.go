@@ -99,11 +99,12 @@ type decider struct {
 	// changes.
 	unrelated map[netip.Addr]bool
 
-	lostAt      time.Time // since when the host lacks addr; zero if it has addr
-	yieldsUntil time.Time
-	former      netip.Addr     // the previous address, until the host is seen to have it
-	restartAddr netip.Addr     // see diag.Facts.RestartAddr
-	listedAddr  netip.AddrPort // see diag.Facts.ListedAddr
+	lostAt       time.Time // since when the host lacks addr; zero if it has addr
+	yieldsUntil  time.Time
+	former       netip.Addr     // the previous address
+	awaitsFormer bool           // the host has not been seen to have former since the change
+	restartAddr  netip.Addr     // see diag.Facts.RestartAddr
+	listedAddr   netip.AddrPort // see diag.Facts.ListedAddr
 
 	retired   listing
 	retiredAt time.Time
@@ -130,7 +131,7 @@ func (d *decider) allows(ip netip.Addr) bool {
 // change makes ip the advertised address.
 func (d *decider) change(why action, ip netip.Addr) decision {
 	old := d.addr
-	d.addr, d.former = netip.AddrPortFrom(ip, old.Port()), old.Addr()
+	d.addr, d.former, d.awaitsFormer = netip.AddrPortFrom(ip, old.Port()), old.Addr(), true
 	// After a correction or a yield, packets have just arrived at the new address.
 	d.isProvisional, d.isReached = false, why == correct || why == yield
 	d.lostAt, d.yieldsUntil, d.restartAddr, d.retired = time.Time{}, time.Time{}, netip.Addr{}, listing{}
@@ -160,9 +161,9 @@ func (d *decider) onHost(now time.Time, h hostState) decision {
 	}
 	d.noteHost(h)
 	result := decision{old: d.addr}
-	if h.addrs.Has(d.former) {
+	if d.awaitsFormer && h.addrs.Has(d.former) {
 		// Probes of the former address succeed, so members that still list it never drop it.
-		d.former, result.asksMembers = netip.Addr{}, true
+		d.awaitsFormer, result.asksMembers = false, true
 	}
 	logged := d.restartAddr
 	switch {

@@ -15,8 +15,9 @@ import (
 // "=>": the action, the new address if it changes, and "ask" for asksMembers. Without "=>", nothing
 // may happen. The inputs are:
 //
-//	host ADDR...       the addresses of the host; a start would choose the first one, and "+"
-//	                   marks the successor that package transport offers
+//	host ADDR...       the addresses of the host; a start would choose the first one; "+"
+//	                   marks the successor that package transport offers, and "-" an address
+//	                   whose interface is down
 //	unnoticed ADDR...  the same, but the decider sees them only with the next finding
 //	wait DURATION      time passes
 //	reached            another host has reached the advertised address
@@ -213,6 +214,11 @@ var histories = []struct{ name, setting, start, inputs string }{
 		host own service
 		host service => replaceLost 10.7.0.1
 		host own service podman => unfloat 10.9.0.3 ask`},
+	{"previous address returns before its link", "10.0.0.0/8", "10.9.0.3", `
+		host own service
+		host service => replaceLost 10.7.0.1
+		host -own service => keep ask
+		host own service => unfloat 10.9.0.3 ask`},
 	{"bridge beside the only address, which has /32", "10.0.0.0/8", "10.9.0.100", `
 		host alias
 		host podman alias`},
@@ -257,8 +263,11 @@ var actionNames = map[action]string{
 
 func hostWith(names []string) (h hostState) {
 	for i, name := range names {
-		prefix, device, _ := strings.Cut(hostAddrs[strings.TrimPrefix(name, "+")], " ")
+		prefix, device, _ := strings.Cut(hostAddrs[strings.TrimLeft(name, "+-")], " ")
 		a := hostaddr.Addr{Prefix: netip.MustParsePrefix(prefix), Interface: &net.Interface{Index: i, Name: device, Flags: net.FlagUp}}
+		if name[0] == '-' {
+			a.Interface.Flags = 0
+		}
 		if device == "lo" {
 			a.Interface.Flags |= net.FlagLoopback
 		}

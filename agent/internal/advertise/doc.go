@@ -30,7 +30,8 @@
 // start would choose it, and if it is the new address of its row. A listing is a member's record of
 // this agent with another address, where the pings of members arrive at this agent. It is outdated
 // if at least as many of the tested members use only the present address: they reach it, and do not
-// list or do not reach the other one. Such a member counts only if one of the others reaches it.
+// list or do not reach the other one. Such a member counts only if it cannot be a container on this
+// host: the first of the others reaches it, or it is in the direction of the default route.
 //
 // Only a retirement applies to an address that the operator has configured or bound. With a
 // network, the agent takes no address outside that network.

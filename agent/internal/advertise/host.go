@@ -57,6 +57,17 @@ func isOnHost(addrs hostaddr.List, ip netip.Addr) bool {
 	return ip.IsLoopback() || ip.IsUnspecified() || addrs.Has(ip)
 }
 
+// usesDefaultSource reports whether packets to ip have the same source address as those that take
+// the default route. Packets to a container on this host have the address of its bridge.
+func usesDefaultSource(h host, ip netip.Addr) bool {
+	faraway := netip.MustParseAddr("198.51.100.1") // both are reserved for documentation
+	if ip.Is6() {
+		faraway = netip.MustParseAddr("2001:db8::1")
+	}
+	source := h.source(ip)
+	return source.IsValid() && source == h.source(faraway)
+}
+
 // realHost is the host of a transport with real sockets.
 type realHost struct{ bound netip.AddrPort }
 

@@ -93,36 +93,45 @@ func (c *Checker) proveListing(ctx context.Context, s suspectedListing) {
 		return
 	}
 	l, d := s.listing, c.shared.get()
-	// The test of the silent helpers takes seconds, so it runs only if it can prevent a yield.
+	// The test of the silent helpers can take seconds, so it runs only if the decision needs it.
+	remote := sync.OnceValue(func() []*membership.Member { return c.withoutContainers(ctx, heard[0], silent) })
 	if d.yieldsTo(time.Now(), l, h) && len(silent) >= len(heard) {
-		l.isOutdated = c.countAcks(ctx, d.addr, addrsOf(c.reachedBy(ctx, heard[0], silent))) >= len(heard)
+		l.isOutdated = c.countAcks(ctx, d.addr, addrsOf(remote())) >= len(heard)
 	}
-	if l.isOutdated || (d.needsConfirmation(time.Now(), l, h) && c.isReachable(ctx, d.addr, helpers, h)) {
+	if l.isOutdated || (d.needsConfirmation(time.Now(), l, h) && c.isReachable(ctx, d.addr, slices.Concat(heard, remote()), h)) {
 		l.confirmed = d.addr
 	}
 	c.submit(ctx, finding{listing: l, input: func(d *decider, h hostState) decision { return d.onListing(time.Now(), l, h) }})
 }
 
-// helpers returns the peer, which is known to have the record, and random members.
+// helpers returns the peer, which is known to have the record, and random members that the peer
+// lists. Members that it does not list take the remaining places: a container may have the record
+// and know no other host, and must not decide alone.
 //
 // A member on this host counts only if there is no other host. Suppose that a second agent with
 // this name runs elsewhere, and that this host has its address on a loopback interface. A ping from
 // this host would then arrive here.
 func (s *suspectedListing) helpers(view *membership.View, h hostState) []*membership.Member {
-	var list, local []*membership.Member
+	var list, local, unlisted []*membership.Member
 	for _, m := range view.Members {
+		isListed, isLocal := s.members[memberAt{m.Name, netaddr.Unmap(m.Addr)}], isOnHost(h.addrs, m.Addr.Addr())
 		switch {
-		case !views.IsPresent(m) || !s.members[memberAt{m.Name, netaddr.Unmap(m.Addr)}]:
-			// The peer may belong to another cluster, which also has a member with this name. The
-			// gossip in an ack from there would merge the two clusters.
-		case isOnHost(h.addrs, m.Addr.Addr()):
+		case !views.IsPresent(m):
+		case isListed && isLocal:
 			local = append(local, m)
-		default:
+		case isListed:
 			list = append(list, m)
+		case !isLocal && m.Name != view.Local.Name:
+			unlisted = append(unlisted, m)
 		}
 	}
 	if len(list) == 0 {
 		list = local
+	}
+	if len(list) == 0 {
+		// The peer may belong to another cluster, which also has a member with this name. The
+		// gossip in an ack from there would merge the two clusters.
+		return nil
 	}
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	i := slices.IndexFunc(list, func(m *membership.Member) bool { return m.Addr == s.peer })
@@ -132,6 +141,7 @@ func (s *suspectedListing) helpers(view *membership.View, h hostState) []*member
 	if i > 0 {
 		list[0], list[i] = list[i], list[0]
 	}
+	list = append(list, unlisted...)
 	return list[:min(len(list), helpersMax)]
 }
 
@@ -174,18 +184,21 @@ func (c *Checker) leadsHere(ctx context.Context, addr netip.AddrPort, helpers []
 	return heard, silent, arrivals == arrivalsMin && ctx.Err() == nil
 }
 
-// reachedBy returns those of members that ack a ping of helper.
+// withoutContainers returns those of members that ack a ping of helper, or that this host reaches
+// in the network of its default route.
 //
 // A container on this host reaches docker0, and may have learned that address after a crash of this
-// agent. It must not outvote the other hosts, which reach neither docker0 nor the container.
-func (c *Checker) reachedBy(ctx context.Context, helper *membership.Member, members []*membership.Member) (reached []*membership.Member) {
-	isAcked := make([]bool, len(members))
+// agent. It must not outvote the other hosts, which reach neither docker0 nor the container. But
+// helper may itself be a container, which lists docker0 from before a restart and reaches no other
+// host.
+func (c *Checker) withoutContainers(ctx context.Context, helper *membership.Member, members []*membership.Member) (remote []*membership.Member) {
+	isRemote := make([]bool, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
 		wg.Go(func() {
 			// The pings overlap. With the profile wan, a series of timeouts would
 			// outlast yieldTime.
-			isAcked[i] = c.reaches(ctx, m.Addr, func(swim.PathTest) bool {
+			isRemote[i] = usesDefaultSource(c.host, m.Addr.Addr().Unmap()) || c.reaches(ctx, m.Addr, func(swim.PathTest) bool {
 				acked, _ := c.pingThrough(ctx, helper, m.Name, m.Addr)
 				return acked
 			})
@@ -193,11 +206,11 @@ func (c *Checker) reachedBy(ctx context.Context, helper *membership.Member, memb
 	}
 	wg.Wait()
 	for i, m := range members {
-		if isAcked[i] {
-			reached = append(reached, m)
+		if isRemote[i] {
+			remote = append(remote, m)
 		}
 	}
-	return reached
+	return remote
 }
 
 // pingThrough asks helper to ping name at addr. It reports whether the helper has got an ack, and

@@ -2,6 +2,7 @@ package advertise
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,7 +63,7 @@ func (b *helpedBoot) Send(to netip.AddrPort, message []byte) error {
 	defer b.mu.Unlock()
 	request, err := swim.DecodeIndirectPing(message)
 	testutil.Require(b.t, err)
-	arrivesHere, isAcked := false, request.Target != container // other hosts reach no container
+	arrivesHere, isAcked := false, request.Target != container && to != container // other hosts reach no container
 	if string(request.Node) == "web" {
 		arrivesHere, isAcked = b.helpers[to](b.asked[to])
 		b.asked[to]++
@@ -141,7 +142,9 @@ func TestAgentYieldsOnlyToMostMembers(t *testing.T) {
 	for name, c := range map[string]struct {
 		helpers  helpers
 		reaching []netip.AddrPort // the members that reach the advertised address
+		unknown  netip.AddrPort   // a member that the peer does not list
 		isWAN    bool
+		isLate   bool // the push/pull comes after yieldTime
 		yields   bool
 	}{
 		"one member has been away": {
@@ -165,6 +168,20 @@ func TestAgentYieldsOnlyToMostMembers(t *testing.T) {
 		"one of two members is a container": {
 			helpers: helpers{seed: reachesThisAgent, container: reachesNothing}, reaching: []netip.AddrPort{container}, yields: true,
 		},
+		"only a container has the old address": {
+			helpers: helpers{container: reachesThisAgent, seed: reachesNothing}, reaching: []netip.AddrPort{seed},
+		},
+		"only a container has the old address, and knows no other host": {
+			helpers: helpers{container: reachesThisAgent, seed: reachesNothing}, reaching: []netip.AddrPort{seed}, unknown: seed,
+		},
+		"the peer does not know a container yet": {
+			helpers: helpers{seed: reachesThisAgent, container: reachesNothing}, reaching: []netip.AddrPort{container},
+			unknown: container, yields: true,
+		},
+		"late push/pull beside a container": {
+			helpers:  helpers{seed: reachesThisAgent, container: reachesNothing},
+			reaching: []netip.AddrPort{container}, isLate: true, yields: true,
+		},
 		"container with the profile wan": {
 			helpers:  helpers{seed: reachesThisAgent, container: reachesNothing},
 			reaching: []netip.AddrPort{container}, isWAN: true, yields: true,
@@ -177,7 +194,12 @@ func TestAgentYieldsOnlyToMostMembers(t *testing.T) {
 				if c.isWAN {
 					b.cfg.ProbeTimeout = 3 * time.Second
 				}
-				b.NoteState(leased.Addr(), seed, b.stateWithListing(swim.Alive), true)
+				if c.isLate {
+					time.Sleep(yieldTime)
+				}
+				state := b.stateWithListing(swim.Alive)
+				state.Members = slices.DeleteFunc(state.Members, func(m swim.MemberState) bool { return m.Info.Addr == c.unknown })
+				b.NoteState(leased.Addr(), seed, state, true)
 				time.Sleep(30 * time.Second) // a disagreement may last that long
 				b.mu.Lock()
 				defer b.mu.Unlock()
