@@ -30,8 +30,9 @@
 // start would choose it, and if it is the new address of its row. A listing is a member's record of
 // this agent with another address, where the pings of members arrive at this agent. It is outdated
 // if at least as many of the tested members use only the present address: they reach it, and do not
-// list or do not reach the other one. Such a member counts only if it cannot be a container on this
-// host: the first of the others reaches it, or it is in the direction of the default route.
+// list or do not reach the other one. To leave out containers on this host, such a member counts
+// only if the first of the others reaches it, or if the host sends to it from the source address of
+// the default route.
 //
 // Only a retirement applies to an address that the operator has configured or bound. With a
 // network, the agent takes no address outside that network.

@@ -58,7 +58,7 @@ func isOnHost(addrs hostaddr.List, ip netip.Addr) bool {
 }
 
 // usesDefaultSource reports whether packets to ip have the same source address as those that take
-// the default route. Packets to a container on this host have the address of its bridge.
+// the default route. Packets to a container behind docker0 have the address of that bridge.
 func usesDefaultSource(h host, ip netip.Addr) bool {
 	faraway := netip.MustParseAddr("198.51.100.1") // both are reserved for documentation
 	if ip.Is6() {

@@ -108,9 +108,9 @@ func (c *Checker) proveListing(ctx context.Context, s suspectedListing) {
 // lists. Members that it does not list take the remaining places: a container may have the record
 // and know no other host, and must not decide alone.
 //
-// A member on this host counts only if there is no other host. Suppose that a second agent with
-// this name runs elsewhere, and that this host has its address on a loopback interface. A ping from
-// this host would then arrive here.
+// A member on this host counts only if the peer lists no other host. Suppose that a second agent
+// with this name runs elsewhere, and that this host has its address on a loopback interface. A ping
+// from this host would then arrive here.
 func (s *suspectedListing) helpers(view *membership.View, h hostState) []*membership.Member {
 	var list, local, unlisted []*membership.Member
 	for _, m := range view.Members {
@@ -184,8 +184,8 @@ func (c *Checker) leadsHere(ctx context.Context, addr netip.AddrPort, helpers []
 	return heard, silent, arrivals == arrivalsMin && ctx.Err() == nil
 }
 
-// withoutContainers returns those of members that ack a ping of helper, or that this host reaches
-// in the network of its default route.
+// withoutContainers returns those of members that ack a ping of helper, or for which
+// usesDefaultSource holds.
 //
 // A container on this host reaches docker0, and may have learned that address after a crash of this
 // agent. It must not outvote the other hosts, which reach neither docker0 nor the container. But
