@@ -117,6 +117,7 @@ func (s *suspectedListing) helpers(view *membership.View, h hostState) []*member
 		isListed, isLocal := s.members[memberAt{m.Name, netaddr.Unmap(m.Addr)}], isOnHost(h.addrs, m.Addr.Addr())
 		switch {
 		case !views.IsPresent(m):
+			// It cannot respond.
 		case isListed && isLocal:
 			local = append(local, m)
 		case isListed:

@@ -63,7 +63,8 @@ func (b *helpedBoot) Send(to netip.AddrPort, message []byte) error {
 	defer b.mu.Unlock()
 	request, err := swim.DecodeIndirectPing(message)
 	testutil.Require(b.t, err)
-	arrivesHere, isAcked := false, request.Target != container && to != container // other hosts reach no container
+	// A container and the other hosts do not reach each other.
+	arrivesHere, isAcked := false, request.Target != container && to != container
 	if string(request.Node) == "web" {
 		arrivesHere, isAcked = b.helpers[to](b.asked[to])
 		b.asked[to]++
