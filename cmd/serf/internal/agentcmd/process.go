@@ -24,8 +24,6 @@ import (
 	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/agent/run"
-	"serf/eventbus"
-	"serf/membership"
 )
 
 // agentProcess is one run of "serf agent".
@@ -63,6 +61,7 @@ type agentProcess struct {
 	// processors belongs to readMetrics.
 	processors processors
 	notifier   *notifier // nil: no service manager
+	reported   string    // the last result of status that was given to notifier
 
 	signals   <-chan os.Signal
 	pending   []os.Signal // received during the start or the first join, and not handled yet
@@ -108,7 +107,7 @@ func (a *agentProcess) run(ctx context.Context) int {
 	a.out.output("Log data will now stream in as it occurs:\n")
 	a.log.Release()
 	a.retryJoin(ctx)
-	a.notifier.ready(a.status())
+	a.reportReady()
 	if a.command.onReady != nil {
 		a.command.onReady()
 	}
@@ -283,27 +282,6 @@ func (a *agentProcess) discoverConfig() discover.Config {
 		Replay:      a.config.ReplayOnJoin,
 		Log:         a.log,
 	}
-}
-
-// status returns the text that the service manager shows.
-func (a *agentProcess) status() string {
-	view := a.agent.View()
-	if view.State != membership.StateAlive {
-		return "leaving the cluster"
-	}
-	count := make(map[eventbus.Status]int)
-	for _, m := range view.Members {
-		count[m.Status]++
-	}
-	text := fmt.Sprintf("'%s' at %v, %d alive", a.config.NodeName, view.Local.Addr,
-		count[eventbus.StatusAlive]+count[eventbus.StatusLeaving])
-	if n := count[eventbus.StatusFailed]; n > 0 {
-		text += fmt.Sprintf(", %d failed", n)
-	}
-	if a.reload.err != nil {
-		text += "; configuration not reloaded: " + a.reload.err.Error()
-	}
-	return text
 }
 
 // stopTimeout is an upper limit for the duration of stop, for the service manager.

@@ -134,7 +134,7 @@ func (a *agentProcess) endReload(ctx context.Context, r reloaded) {
 		a.reload.err = errors.Join(r.levelErr, a.agent.SetLabel(r.config.ClusterLabel, r.resolved.LabelMode),
 			a.applyReload(ctx, r.config))
 	}
-	a.notifier.ready(a.status())
+	a.reportReady()
 	a.reload.result = nil
 	if a.reload.again {
 		a.reload.again = false

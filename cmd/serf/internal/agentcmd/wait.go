@@ -69,7 +69,10 @@ func (a *agentProcess) wait(ctx context.Context) error {
 			return err
 		}
 	}
-	changes, status := a.memberChanges(ctx), a.status()
+	var statusDue <-chan time.Time // nil without a service manager
+	if a.notifier != nil {
+		statusDue = time.Tick(statusInterval)
+	}
 	for {
 		select {
 		case s := <-a.signals:
@@ -78,11 +81,8 @@ func (a *agentProcess) wait(ctx context.Context) error {
 			}
 		case r := <-a.reload.result:
 			a.endReload(ctx, r)
-		case <-changes:
-			if now := a.status(); now != status {
-				status = now
-				a.notifier.status(now)
-			}
+		case <-statusDue:
+			a.reportChangedStatus()
 		case <-a.agent.Done():
 			a.log.Printf(journal.Warn, "agent", "Serf shutdown detected, quitting")
 			return a.agentError()
@@ -92,30 +92,6 @@ func (a *agentProcess) wait(ctx context.Context) error {
 			return errStopped
 		}
 	}
-}
-
-// statusInterval is the minimum time between two status messages to the service manager.
-const statusInterval = time.Second
-
-// memberChanges returns a channel that receives a value after members have changed. It is nil
-// without a service manager.
-func (a *agentProcess) memberChanges(ctx context.Context) <-chan struct{} {
-	if a.notifier == nil {
-		return nil
-	}
-	changes := make(chan struct{})
-	a.wg.Go(func() {
-		for last := a.agent.View().Generation; sleepContext(ctx, statusInterval); {
-			if now := a.agent.View().Generation; now != last {
-				last = now
-				select {
-				case changes <- struct{}{}:
-				case <-ctx.Done():
-				}
-			}
-		}
-	})
-	return changes
 }
 
 // agentError returns why the agent has stopped on its own, or nil after a leave.
