@@ -3,6 +3,7 @@ package render
 import (
 	"context"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -31,21 +32,26 @@ func TestFileFollowsDrains(t *testing.T) {
 }
 
 func TestChecksReplaceALostAgent(t *testing.T) {
-	for status, fault := range map[string]func(*site){
-		"cannot get the members": func(s *site) { s.agent.Close() },
-		"doubtful (isolated)":    func(s *site) { s.state.Store("isolated") },
-		"has not responded": func(s *site) {
+	for name, tt := range map[string]struct {
+		fault  func(*site)
+		status string // a regular expression
+	}{
+		"stopped":  {func(s *site) { s.agent.Close() }, "cannot get the members"},
+		"isolated": {func(s *site) { s.state.Store("isolated") }, `doubtful \(isolated\)`},
+		// A busy machine can pause the command for half of the short viewAge.
+		"hung": {func(s *site) {
 			s.hang.Lock()
 			s.t.Cleanup(s.hang.Unlock)
-		},
+		}, "has not responded|was paused or blocked"},
 	} {
-		t.Run(status, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			s.timing.viewAge = 20 * moment
 			s.start()
 			s.awaitFile("out", "a b c ")
-			fault(s)
-			s.awaitStatus(status)
+			tt.fault(s)
+			status := regexp.MustCompile(tt.status)
+			testutil.Eventually(t, "the status matches "+tt.status, func() bool { return status.MatchString(s.status.Load().(string)) })
 			s.b.isSick.Store(true)
 			s.awaitFile("out", "a c ")
 			s.awaitLog("it fails the check: status 503")
@@ -190,7 +196,8 @@ func TestSinglePrintNeedsATrustedView(t *testing.T) {
 	testutil.Want(t, "text", text.String(), "a c ")
 }
 
-func TestPauseIsNotBlamedOnTheAgent(t *testing.T) {
+// stepWithoutReadings runs the loop at each interval for an hour, while no poll ends.
+func stepWithoutReadings(t *testing.T, interval time.Duration) *site {
 	s := newSite(t)
 	s.timing.viewAge, s.timing.remind = time.Minute, 2*time.Hour
 	r, err := newRenderer(t.Context(), s.options, s.timing)
@@ -198,10 +205,22 @@ func TestPauseIsNotBlamedOnTheAgent(t *testing.T) {
 	began := time.Now()
 	k := newKeeper(s.options, s.timing, r, reading{view: serverlist.View{Connection: 1}, at: began})
 	k.statePath = statePath(s.options.Out)
-	k.step(t.Context(), began)
-	k.step(t.Context(), began.Add(time.Hour))
+	for passed := time.Duration(0); passed <= time.Hour; passed += interval {
+		k.step(t.Context(), began.Add(passed))
+	}
+	return s
+}
+
+func TestPauseIsNotBlamedOnTheAgent(t *testing.T) {
+	s := stepWithoutReadings(t, time.Hour)
 	s.wantLog("has not responded", 0)
 	s.wantLog("this command was paused or blocked for 1h0m0s", 1)
+}
+
+func TestHungAgentIsNotTakenForAPause(t *testing.T) {
+	s := stepWithoutReadings(t, 20*time.Second)
+	s.wantLog("the agent has not responded within 1m0s", 1)
+	s.wantLog("was paused or blocked", 0)
 }
 
 // The loop has spent an hour on the disk, and the polls have continued meanwhile.
