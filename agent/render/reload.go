@@ -111,7 +111,7 @@ func (r *reloader) awaitAttempt(ctx context.Context, last reloadResult, retry <-
 		looks = ticker.C
 	}
 	var previous []int
-	for {
+	for runningAt := time.Now(); ; {
 		select {
 		case <-r.requests:
 			if !r.isLatest(last) { // otherwise the last attempt has covered this request
@@ -119,8 +119,14 @@ func (r *reloader) awaitAttempt(ctx context.Context, last reloadResult, retry <-
 			}
 		case <-looks:
 			p, _ := lookAt(r.pidFile)
+			if p.pid != 0 {
+				runningAt = time.Now()
+			}
+			// Without a master process, the file is empty for a moment of the operator's reload. A
+			// load at that moment would leave two processes, one of them with a stale list.
+			hasExited := p.pid == 0 && time.Since(runningAt) >= r.timing.childTimeout
 			found := p.newSince(rejected.before)
-			if p.pid == 0 || p.hasLoaded(found, previous) {
+			if hasExited || p.hasLoaded(found, previous) {
 				return true
 			}
 			previous = found

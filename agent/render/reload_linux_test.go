@@ -281,7 +281,7 @@ func TestNewListsDoNotResetTheDelayOfRejectedLoads(t *testing.T) {
 	s.options.PIDFile = s.path("pid")
 	testutil.WriteFile(t, s.options.PIDFile, fmt.Sprint(program.PID()))
 	s.setReload("echo cannot bind socket; false")
-	s.timing.rejectedMax = time.Hour
+	s.timing.rejectedMax, s.timing.childTimeout = time.Hour, moment
 	r := s.serveReloads()
 	for range 20 {
 		r.request()

@@ -4,9 +4,11 @@ package render
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -39,7 +41,8 @@ func TestRejectedLoadWaitsForAListOrTheOperator(t *testing.T) {
 			b := newBalancer(t, programs[name])
 			taken := b.takePort()
 			b.setReload("printf x >>runs; " + b.reload)
-			b.timing.childTimeout, b.timing.backoffMin = 100*moment, time.Hour
+			b.timing.childTimeout = 100 * moment
+			b.timing.backoffMin, b.timing.rejectedMax = time.Hour, time.Hour
 			r := b.serveReloads()
 			for _, runs := range []string{"x", "xx"} {
 				r.request()
@@ -48,18 +51,47 @@ func TestRejectedLoadWaitsForAListOrTheOperator(t *testing.T) {
 			}
 
 			taken.Close()
-			operator := exec.Command("sh", "-c", b.reload+" >>log 2>&1")
-			operator.Dir = b.path("")
-			testutil.Require(t, operator.Run())
-			testutil.Eventually(t, "a reload succeeds", func() bool {
-				select {
-				case result := <-r.results:
-					return result.err == nil
-				default:
-					return false
-				}
-			})
+			b.reloadByHand(r, b.reload)
 		})
+	}
+}
+
+// reloadByHand runs the reload command of an operator, and waits until r has noticed that.
+func (b *balancer) reloadByHand(r *reloader, command string) {
+	operator := exec.Command("sh", "-c", command+" >>log 2>&1")
+	operator.Dir = b.path("")
+	testutil.Require(b.t, operator.Run())
+	testutil.Eventually(b.t, "a reload succeeds", func() bool {
+		select {
+		case result := <-r.results:
+			return result.err == nil
+		default:
+			return false
+		}
+	})
+}
+
+// If two loads replace the same process, both new processes stay, and only one gets later lists.
+func TestNoLoadCompetesWithThatOfTheOperator(t *testing.T) {
+	t.Parallel()
+	b := newBalancer(t, programs["HAProxy without a master"])
+	taken := b.takePort()
+	first, err := lookAt(b.options.PIDFile)
+	testutil.Require(t, err)
+	b.setReload(`echo "replacing $(cat pid)" >>runs; ` + b.reload)
+	b.timing.backoffMin = time.Hour
+	r := b.serveReloads()
+	r.request()
+	wantError(t, (<-r.results).err, "a likely cause is a port that is taken")
+
+	taken.Close()
+	testutil.Require(t, os.Remove(b.path("runs")))
+	// HAProxy itself leaves the file empty for only a moment.
+	b.reloadByHand(r, fmt.Sprintf(": >pid; sleep 0.2; %s -D -sf %d", haproxy, first.pid))
+	runs, err := os.ReadFile(b.path("runs"))
+	testutil.Require(t, err)
+	if regexp.MustCompile(fmt.Sprintf(`(?m)^replacing (%d)?$`, first.pid)).Match(runs) {
+		t.Errorf("a load began while the operator replaced the process %d:\n%s", first.pid, runs)
 	}
 }
 
