@@ -55,7 +55,7 @@ type timing struct {
 	templateTimeout        time.Duration // for reading it again, and for each execution
 	hung                   time.Duration // without a step, after which the file counts as stale
 	reloadTimeout          time.Duration
-	childTimeout           time.Duration
+	childTimeout           time.Duration // for the new process of a load, also of the operator's
 	backoffMin, backoffMax time.Duration // after a failed reload
 	rejectedMax            time.Duration // backoffMax after a load that HAProxy has rejected
 	remind                 time.Duration // between log lines about a lasting problem

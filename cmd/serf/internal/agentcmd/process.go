@@ -61,7 +61,7 @@ type agentProcess struct {
 	// processors belongs to readMetrics.
 	processors processors
 	notifier   *notifier // nil: no service manager
-	reported   string    // the last result of status that was given to notifier
+	reported   reportedStatus
 
 	signals   <-chan os.Signal
 	pending   []os.Signal // received during the start or the first join, and not handled yet

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"serf/agent"
 	"serf/eventbus"
 	"serf/membership"
 )
@@ -11,23 +12,34 @@ import (
 // statusInterval is the time between two checks whether the status has changed.
 const statusInterval = time.Second
 
-// reportReady tells the service manager that the agent has started, or has finished a reload.
-func (a *agentProcess) reportReady() {
-	a.reported = a.status()
-	a.notifier.ready(a.reported)
+// reportedStatus is the last status that was given to the notifier.
+type reportedStatus struct {
+	text       string
+	generation uint64 // of the last view that has this status
 }
 
-// reportChangedStatus sends the status if it differs from the one that the service manager has.
+// reportReady tells the service manager that the agent has started, or has finished a reload.
+func (a *agentProcess) reportReady() {
+	view := a.agent.View()
+	a.reported = reportedStatus{a.status(view), view.Generation}
+	a.notifier.ready(a.reported.text)
+}
+
+// reportChangedStatus sends the status if it differs from the last one that was reported.
 func (a *agentProcess) reportChangedStatus() {
-	if status := a.status(); status != a.reported {
-		a.reported = status
-		a.notifier.status(status)
+	view := a.agent.View()
+	if view.Generation == a.reported.generation {
+		return // an idle agent must not count thousands of members each second
 	}
+	text := a.status(view)
+	if text != a.reported.text {
+		a.notifier.status(text)
+	}
+	a.reported = reportedStatus{text, view.Generation}
 }
 
 // status returns the text that the service manager shows.
-func (a *agentProcess) status() string {
-	view := a.agent.View()
+func (a *agentProcess) status(view *agent.View) string {
 	if view.State != membership.StateAlive {
 		return "leaving the cluster"
 	}

@@ -76,7 +76,7 @@ func joinSecond(t *testing.T, first *agent.Agent) *agent.Agent {
 // With retry_join, an agent joins at the moment at which it reports that it is ready.
 func TestStatusShowsMemberThatJoinsRightAfterTheStart(t *testing.T) {
 	t.Parallel()
-	ready := make(chan *agent.Agent)
+	ready := make(chan *agent.Agent, 1)
 	paused, resume := context.WithCancel(t.Context())
 	defer resume()
 	manager := runManaged(t, make(chan os.Signal), func(a *agent.Agent) {
@@ -91,8 +91,9 @@ func TestStatusShowsMemberThatJoinsRightAfterTheStart(t *testing.T) {
 
 func TestStatusShowsChangeThatIsUndoneAfterAReload(t *testing.T) {
 	t.Parallel()
-	ready, signals := make(chan *agent.Agent, 1), make(chan os.Signal)
+	ready, signals := make(chan *agent.Agent, 1), make(chan os.Signal, 1)
 	manager := runManaged(t, signals, func(a *agent.Agent) { ready <- a })
+	awaitMessage(t, manager, `^READY=1\n`)
 	first := <-ready
 	signals <- syscall.SIGHUP
 	awaitMessage(t, manager, `^RELOADING=1\n`)
