@@ -4,7 +4,11 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"slices"
 	"sync"
+	"time"
+
+	"serf/agent/internal/procgroup"
 )
 
 // pipeBytesMax limits the pipe for the input of a script. It is the largest pipe that Linux allows
@@ -85,6 +89,20 @@ func (p *pipes) start(input []byte) (read <-chan struct{}, written <-chan error)
 		result <- err
 	}()
 	return done, result
+}
+
+// awaitEnd waits until all output has been read, and reports whether a background process has
+// instead kept a pipe open for timeout. read is the result of start.
+func (p *pipes) awaitEnd(read <-chan struct{}, timeout time.Duration) (isHeld bool) {
+	if ended(read, timeout) {
+		return false
+	}
+	if slices.ContainsFunc(p.readers, procgroup.MayHaveWriter) {
+		return true
+	}
+	// The agent was paused, or its host is busy. Without the rest, a query would get no response.
+	<-read
+	return false
 }
 
 // readToEnd reads r to its end.

@@ -89,7 +89,7 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 		_ = p.stdin.Close() // the script can no longer read
 	}
 	input := <-written
-	held := !ended(read, outputWait)
+	held := p.awaitEnd(read, outputWait)
 	if held {
 		s.linger(read)
 	} else {

@@ -35,6 +35,9 @@ func capture(cmd *exec.Cmd, timeout time.Duration) (finish func() tail, _ error)
 	}()
 	return func() tail {
 		_ = w.Close()
+		if !procgroup.MayHaveWriter(r) {
+			return <-result // on a busy host, timeout could pass before the output is read
+		}
 		err := r.SetReadDeadline(time.Now().Add(timeout))
 		if err != nil { // pipes have no deadlines on Windows
 			defer time.AfterFunc(timeout, func() { _ = r.Close() }).Stop()

@@ -103,5 +103,8 @@ func (m *members) anyRecent() bool { return len(m.running()) > 0 }
 
 func (m *members) close() { _ = windows.CloseHandle(m.job) }
 
+// MayHaveWriter returns true: a query of the pipe would wait for a read that is in progress.
+func MayHaveWriter(*os.File) bool { return true }
+
 // Discard does nothing: a process that writes to a closed pipe gets an error, but is not killed.
 func Discard(...*os.File) {}
