@@ -293,9 +293,14 @@ vet: ## run go vet on all code
 	GOGC=400 $(GO) vet -tags $(ALL_TAGS) ./...
 
 STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
-lint: style vet ## run go vet, gofmt and staticcheck on all code, and check conditions and the width of comments
+lint: style vet lint-scripts ## run go vet, gofmt, staticcheck and lint-scripts, and check conditions and the width of comments
 	GOGC=400 $(STATICCHECK) -tags $(ALL_TAGS) ./...
 	$(GO) run ./sim/proof/deprecated -tags $(ALL_TAGS)
+
+# serf.rc sets variables that only FreeBSD's rc.subr reads.
+SCRIPTS = $(shell find $(DIST) -type f ! -name serf.rc -exec awk 'FNR == 1 && /^.!.bin.(ba)?sh/ {print FILENAME}' {} +)
+lint-scripts: ## run shellcheck on the scripts in cmd/serf/dist
+	shellcheck --exclude=SC2016,SC2018,SC2019 $(SCRIPTS)
 
 style: ## run the parts of lint that take seconds: gofmt, conditions and the width of comments
 	$(GO) run ./sim/proof/conditions .
