@@ -54,6 +54,9 @@ install_files() {
 	else
 		put_text "$here/service/serf.service" "$lib/systemd/system/serf.service" "$paths"
 		put_text "$here/service/serf-render@.service" "$lib/systemd/system/serf-render@.service" "$paths"
+		put_text "$here/service/install-archive" "$lib/serf/install-archive" "$paths"
+		chmod 0755 "$lib/serf/install-archive"
+		mkdir -p "$etc/apps"
 	fi
 	mkdir -p "$etc/render"
 	for template in "$here"/render/*; do
@@ -97,7 +100,7 @@ remove_files() {
 		"$share/man/man1/serf.1" "$share"/man/man1/serf-*.1 "$share/man/man7/serf-handlers.7" \
 		"$share/bash-completion/completions/serf" "$zsh/_serf" "$share/fish/vendor_completions.d/serf.fish"
 	rm -rf "$lib/serf" "$share/doc/serf" "$share/serf/render"
-	for dir in "$share/serf" "$etc/render" "$etc"; do
+	for dir in "$share/serf" "$etc/apps" "$etc/render" "$etc"; do
 		if [ -d "$dir" ] && [ -z "$(ls -A "$dir")" ]; then
 			rmdir "$dir"
 		fi

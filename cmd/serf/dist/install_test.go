@@ -64,6 +64,9 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 			h.run(runAsRoot)
 			h.wants(h.run(path+`serf run -node="$(hostname)" user; serf tags -list`), "root", "port_http=80")
 
+			h.wants(h.run("touch /etc/serf/apps/http.conf; ! echo v1 | "+tt.prefix+"/lib/serf/install-archive http"),
+				"/etc/serf/apps/http.conf: ARCHIVE is missing")
+
 			// The files that the unit and the manual name exist, except the one for macOS.
 			h.run(strings.ReplaceAll(`
 				grep -ohE '/usr(/local)?/(lib|share|share/doc)/serf/[a-z./-]*[a-z]' PREFIX/share/doc/serf/*.md \

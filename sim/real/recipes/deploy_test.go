@@ -45,7 +45,7 @@ func withoutWaits(commands string) string {
 	return strings.ReplaceAll(commands, "serf release ", "serf release -drain=3s -healthy-for=0 ")
 }
 
-// A new user takes the five steps, looks up the previous version, and rolls back.
+// A new user takes the six steps, looks up the previous version, and rolls back.
 func testFirstDeploy(s *site) {
 	w := s.startWholeSite()
 	s.wantOutput(w.signer, s.block(s.heading, "ssh-keygen").output)
@@ -56,6 +56,9 @@ func testFirstDeploy(s *site) {
 	w.runAsPrinted(s.heading, releaseJob)
 	w.awaitRelease("v1.2.3", allServers)
 	w.runAsPrinted(listSection, "serf release")
+	w.ci.sh("cp /srv/broken.tar.gz /srv/proof.tar.gz")
+	w.runJob(s.proofCommand("-wait-healthy=10s"), 2, `unhealthy +web1 .*status 404; reverted to v1.2.3`)
+	w.awaitRelease("v1.2.3", allServers)
 	w.runAsPrinted(rollBackSection, "serf release")
 	w.awaitRelease("v1.2.2", allServers)
 }

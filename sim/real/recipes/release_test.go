@@ -79,8 +79,14 @@ func (w *wholeSite) boot(h *host) {
 	h.MustStart(w)
 }
 
-func testInstallScript(s *site) {
+// The script that sites have pasted from an earlier manual works, and these sites can switch.
+func testPastedInstallScript(s *site) {
 	w := s.startWholeSite()
+	s.blocks = append(s.blocks, readPage(s.T, "testdata/earlier-deploys.md")...)
+	for _, h := range w.webs {
+		h.sh("rm -r /etc/serf/apps")
+		s.switchScript(h, s.heading, "install-http")
+	}
 	web1 := w.webs[0]
 	web1.expect("echo ../releases | install-http", 1, "invalid version")
 	web1.sh("cd /srv/releases; for n in 1 2 3 4 5; do mkdir old$n; touch -d 200$n-01-01 old$n; done")
@@ -106,6 +112,23 @@ func testInstallScript(s *site) {
 	// If /srv/current is a folder, the script cannot switch it, and must not report success.
 	web1.sh("rm /srv/current; cp -r /srv/releases/v1.2.3 /srv/current")
 	web1.expect("echo v1.2.2 | install-http", 1)
+
+	// One server switches. v1.2.2 has no archive, so the new script must find the old one's folder.
+	web1.sh("rm -r /srv/current; echo v1.2.3 | install-http; rm /usr/local/bin/install-http")
+	s.switchScript(web1, deployRecipe, installScript)
+	w.startClients(allServers)
+	w.release("v1.2.2", 0, "Released v1.2.2 on 3 of 3 servers")
+	w.awaitRelease("v1.2.2", allServers)
+	w.stopClients()
+	web1.expect("echo v3 | "+installScript+" http; ls /srv/releases | xargs", 0, "^old5 v1.2.2 v1.2.3 v3 v4\n$")
+}
+
+// switchScript gives a server the files of a recipe, and waits until its handler has the script.
+func (s *site) switchScript(h *host, heading, script string) {
+	s.Helper()
+	s.install(heading, h)
+	h.shWithAgentUnit("systemctl reload serf")
+	h.await("serf info", script)
 }
 
 // A request to a broken version would fail, so the clients show that it gets none.
@@ -215,11 +238,11 @@ func testEarlierDeploys(s *site) {
 func testCanaryAndSecondService(s *site) {
 	w := s.startWholeSite()
 	for _, h := range w.webs {
-		h.write("/root/api.conf", `pid /run/api.pid; events {} http { access_log off; server { listen 8080; return 200 "`+h.Node+` v1"; } }`)
-		h.write("/usr/local/bin/install-api", "#!/bin/sh\ncat >/root/api.version\n")
+		h.write("/root/api.conf", `daemon off; pid /run/api.pid; events {} http { access_log off; server { listen 8080; return 200 "`+h.Node+` v1"; } }`)
+		h.write("/etc/systemd/system/api.service", "User=root\nWorkingDirectory=/\nExecStart=nginx -c /root/api.conf\n")
+		h.write("/etc/serf/apps/api.conf", s.printed(secondSection, "ARCHIVE"))
 		h.write("/etc/serf/api.json", s.printed(secondSection, "{"))
-		// "service nginx restart" must not find this process.
-		h.sh("cp /usr/sbin/nginx /usr/local/bin/api; api -c /root/api.conf >api.log 2>&1")
+		h.sh("systemctl start api")
 		h.shWithAgentUnit(s.printed(secondSection, "systemctl"))
 		h.await("serf info", "api = up")
 	}
@@ -245,9 +268,10 @@ func testCanaryAndSecondService(s *site) {
 	w.ci.expect("grep -c deploying_http changes", 0)
 	w.ci.expect("grep down_api changes", 1)
 
+	w.ci.sh("mkdir /srv/api; touch server.js; tar -czf /srv/api/v1.tar.gz server.js")
 	w.runJob(withoutWaits(s.printed(secondSection, "serf release")), 0, "on 3 of 3 servers")
 	for _, h := range w.webs {
-		h.expect("cat api.version", 0, "^v1\n$")
+		h.expect("realpath /srv/api/current /srv/current", 0, "^/srv/api/releases/v1\n/srv/releases/v2\n$")
 	}
 	w.ci.expect(list, 0, `Wanted: v2,`)
 }

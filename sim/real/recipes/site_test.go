@@ -24,6 +24,9 @@ const releaseServer = "releases.example.com"
 // distDir has the files of the package.
 const distDir = "../../../cmd/serf/dist/"
 
+// installScript is where the package has its script for releases.
+const installScript = "/usr/lib/serf/install-archive"
+
 // gossipKey is the encryption key of each site.
 const gossipKey = "c2VyZiByZWNpcGVzLCBvbmx5IGZvciB0ZXN0aW5nISE="
 
@@ -60,6 +63,7 @@ func (s *site) newHost(name string) *host {
 	h.write("/etc/serf/serf.json", toTestNetwork.Replace(testutil.ManualExample(s, "../../../docs/install.md", "{\n")))
 	h.feed("umask 077; cat >/etc/serf/gossip.key", gossipKey)
 	h.copy(distDir+"defaults.json", "/etc/serf/00-defaults.json")
+	h.copy(distDir+"install-archive", installScript)
 	h.copy("testdata/systemctl", "/usr/local/bin/systemctl")
 	return h
 }

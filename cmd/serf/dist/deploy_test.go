@@ -1,0 +1,48 @@
+//go:build real
+
+package dist
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+// The handler of Deploy runs through sudo, with a real systemd and a small disk.
+func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
+	t.Parallel()
+	const page = "../../../docs/deploy.md"
+	handler := regexp.MustCompile(`release:http=(.*)"`).FindStringSubmatch(testutil.ManualExample(t, page, "{\n  \"allowed"))[1]
+	settings := strings.NewReplacer("https://releases.example.com", "file:///root", "nginx", "shop").
+		Replace(testutil.ManualExample(t, page, "ARCHIVE=https://releases.example.com/{version}.tar.gz\nFILE=index"))
+	h := newHost(t)
+	h.run(install + `; mount -t tmpfs -o size=1m,mode=755 none /srv; cd /root
+		echo "127.0.0.1 $(hostname)" >>/etc/hosts
+		echo '_serf ALL=(root) NOPASSWD: /usr/bin/` + handler + `' >/etc/sudoers.d/serf
+		echo '` + settings + `' >/etc/serf/apps/http.conf
+		head -c 200K /dev/zero >large
+		for v in v1 v2 v3; do echo $v >index.html; tar -czf $v.tar.gz index.html large; done`)
+	release := func(version string) string {
+		return "echo " + version + " | setpriv --reuid=_serf --regid=_serf --init-groups sudo -n " + handler
+	}
+
+	h.wants(h.run("! "+release("v1")), "cannot load the unit shop (not-found)")
+	h.run(`printf '[Unit]\nDefaultDependencies=no\n[Service]\nType=oneshot\nExecStart=cp /srv/current/index.html /root/running\n' \
+		>/etc/systemd/system/shop.service`)
+	h.wants(h.run("chown _serf /etc/serf/apps/http.conf; ! "+release("v1")), "other users can write")
+	h.run("chown root /etc/serf/apps/http.conf; " + release("v1") + "; " + release("v2") + "; grep v2 /root/running")
+
+	// A full disk stops a new version, but not a rollback.
+	h.run("! cat /dev/zero >/srv/filler")
+	h.wants(h.run("! "+release("v3")), "disk may be full")
+	h.run(release("v1") + "; grep v1 /root/running")
+	h.wants(h.run("truncate -s -100K /srv/filler; ! "+release("v3")), "No space left", "cannot unpack v3")
+	h.run("rm /srv/filler; " + release("v3") + "; grep v3 /root/running; cmp /root/large /srv/current/large")
+
+	// A user who could open a lock could hold up a rollback.
+	for _, lock := range []string{regexp.MustCompile(`\S+\.lock`).FindString(handler), "/srv/releases/.lock"} {
+		h.wants(h.run("! setpriv --reuid=www-data --regid=www-data --init-groups flock "+lock+" true"), "Permission denied")
+	}
+}
