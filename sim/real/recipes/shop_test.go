@@ -78,7 +78,7 @@ func (w *shopSite) newShopServer(name string) *host {
 	w.install(announceRecipe, h)
 	w.install(applicationRecipe, h)
 	h.feed("mkdir -p /srv/releases/before-serf; tar -xz -C /srv/releases/before-serf", w.ci.read("/srv/v1.tar.gz"))
-	h.sh(w.printed(applicationRecipe, "ln ") + w.printed(applicationRecipe, "sed "))
+	h.sh(w.printed(applicationRecipe, "ln "))
 	return h
 }
 
