@@ -48,7 +48,6 @@ func (s *site) newBalancer(name, recipe string) *balancer {
 	if recipe != traefikRecipe {
 		b.sh("systemctl start " + program)
 	}
-	s.install(balancerRecipe, b.host)
 	s.install(recipe, b.host)
 	s.Cleanup(func() {
 		if s.Failed() {
@@ -237,7 +236,7 @@ func testEarlierScript(s *site) {
 	lb.write("/etc/serf/upstream.json",
 		`{"event_handlers": ["member-join,member-leave,member-failed,member-update,member-reap=/usr/local/bin/update-upstream"]}`)
 	lb.sh("service nginx start")
-	lb.write("/etc/nginx/sites-available/default", s.printed(nginxRecipe, "server {"))
+	lb.write("/etc/nginx/sites-available/default", s.printed(nginxRecipe, "# Only WebSockets"))
 	s.start(webs)
 	tr := s.startTraffic(lb, allServers)
 	webs[2].sh("serf tags -set drain_http=disk")

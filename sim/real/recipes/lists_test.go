@@ -103,7 +103,7 @@ func testOtherLists(s *site) {
 	first, second := webs[0].Host.Addr, webs[1].Host.Addr
 	s.install(s.heading, app)
 	for _, h := range webs {
-		h.write("/etc/serf/web.json", `{"tags_file": "/var/lib/serf/tags.json", "checks": ["http=/healthz", "memcached=tcp"]}`)
+		h.write("/etc/serf/web.json", `{"checks": ["http=/healthz", "memcached=tcp"]}`)
 	}
 	s.start(webs)
 	for _, h := range webs {

@@ -107,8 +107,10 @@ func curlTo(address, url string) string {
 	return "curl -sSk -m 10 --connect-to ::" + address + " " + url
 }
 
-// forgedHeaders are options of curl that claim another address, and HTTPS.
-const forgedHeaders = " -H 'X-Forwarded-For: 198.51.100.1' -H 'X-Forwarded-Proto: https'"
+// forgedHeaders are options of curl that claim another address, and HTTPS. gunicorn reads an
+// underscore in a name as a dash.
+const forgedHeaders = " -H 'X-Forwarded-For: 198.51.100.1' -H 'X-Forwarded-Proto: https'" +
+	" -H 'X_Forwarded_For: 198.51.100.2' -H 'X-Forwarded_For: 198.51.100.3' -H 'X_Forwarded-Proto: https'"
 
 // wantForgeriesIgnored checks what the application learns of a visitor who connects directly.
 func (w *shopSite) wantForgeriesIgnored(lb *balancer, scheme, port string) {

@@ -74,25 +74,30 @@ type visitors struct {
 	visits []visit // in the order in which they began
 }
 
-// startVisitors sends requests until the test ends. The browsers trust the given certificate.
-func (s *site) startVisitors(lb *balancer, certificate string, interval time.Duration) *visitors {
+// newBrowser returns a client that uses one load balancer, and trusts the given certificate.
+func (s *site) newBrowser(lb *balancer, certificate string, triesHTTP2 bool) *http.Client {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(certificate))
+	transport := &http.Transport{
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return s.dial(ctx, network, lb.Host.Addr+":443")
+		},
+		TLSClientConfig:     &tls.Config{RootCAs: roots},
+		ForceAttemptHTTP2:   triesHTTP2,
+		MaxIdleConnsPerHost: 6,
+	}
+	s.Cleanup(transport.CloseIdleConnections)
+	return &http.Client{
+		Transport: transport, Timeout: hangTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
+// startVisitors sends requests until the test ends. The browsers trust the given certificate.
+func (s *site) startVisitors(lb *balancer, certificate string, interval time.Duration) *visitors {
 	var browsers []*http.Client
 	for i := range browsersPerBalancer {
-		transport := &http.Transport{
-			DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-				return s.dial(ctx, network, lb.Host.Addr+":443")
-			},
-			TLSClientConfig:     &tls.Config{RootCAs: roots},
-			ForceAttemptHTTP2:   i%2 == 0,
-			MaxIdleConnsPerHost: 6,
-		}
-		s.Cleanup(transport.CloseIdleConnections)
-		browsers = append(browsers, &http.Client{
-			Transport: transport, Timeout: hangTimeout,
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		})
+		browsers = append(browsers, s.newBrowser(lb, certificate, i%2 == 0))
 	}
 	v := &visitors{balancer: lb}
 	var wg sync.WaitGroup

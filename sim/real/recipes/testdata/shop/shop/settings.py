@@ -4,6 +4,7 @@ SECRET_KEY = "only for tests"
 ROOT_URLCONF = "shop.urls"
 USE_I18N = False
 MIDDLEWARE = [
+    "shop.websocket.middleware",
     "django.middleware.security.SecurityMiddleware",
     "django.middleware.common.CommonMiddleware",
     "django.middleware.csrf.CsrfViewMiddleware",
