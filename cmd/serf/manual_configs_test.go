@@ -94,8 +94,11 @@ func validateHost(t *testing.T, configs []string) (string, int) {
 	} {
 		testutil.WriteFile(t, name, content)
 	}
+	sockets, err := os.MkdirTemp("", "serf") // the path of t.TempDir is too long for a socket
+	testutil.Require(t, err)
+	defer os.RemoveAll(sockets)
 	relocate := strings.NewReplacer("/etc/serf/", "", `C:\\ProgramData\\Serf\\`, "", "/var/lib/serf/", "state/",
-		"10.0.0.5:", "127.0.0.1:", "10.0.0.0/24", "127.0.0.0/24") // the reader's host
+		"/run/serf", filepath.ToSlash(sockets), "10.0.0.5:", "127.0.0.1:", "10.0.0.0/24", "127.0.0.0/24") // the reader's host
 	var args []string
 	for i, config := range append([]string{defaults}, configs...) {
 		name := fmt.Sprintf("%d.json", i)
