@@ -21,7 +21,6 @@ var pages = []string{"load-balancers.md", "deploy.md", "run.md", "recipes.md"}
 // The headings of recipes that others build on.
 const (
 	announceRecipe    = "Announce a web server"
-	balancerRecipe    = "Prepare a load balancer"
 	nginxRecipe       = "nginx"
 	haproxyRecipe     = "HAProxy"
 	caddyRecipe       = "Caddy"
@@ -37,7 +36,6 @@ const (
 
 // testedWith has the headings whose blocks belong to the test of another heading.
 var testedWith = map[string]string{
-	balancerRecipe:   nginxRecipe,
 	httpsRecipe:      applicationRecipe,
 	listSection:      deployRecipe,
 	rollBackSection:  deployRecipe,
