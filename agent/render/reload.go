@@ -213,19 +213,22 @@ func (r *reloader) runCommand(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, r.timing.reloadTimeout)
 	defer cancel()
 	cmd := shellCommand(r.command)
-	finish, err := capture(cmd, r.timing.tick)
+	var output tail
+	cmd.Stdout, cmd.Stderr = &output, &output
+	pipes, err := procgroup.Collect(cmd)
 	if err != nil {
 		return err
 	}
 	program, err := procgroup.Start(limited, cmd)
 	if err != nil {
-		return finish().explain(err)
+		pipes.Finish(0, nil)
+		return err
 	}
 	defer procgroup.IfStuck(limited, func() {
 		send(ctx, r.results, reloadResult{err: errors.New("the command is hung and cannot be killed" + procgroup.FormatIDs(program.Remaining()))})
 	})()
 	killed, err := program.Wait(limited)
-	output := finish()
+	pipes.Finish(r.timing.tick, procgroup.Discard)
 	switch {
 	case killed:
 		return output.explain(fmt.Errorf("the command was ended after %v", r.timing.reloadTimeout))

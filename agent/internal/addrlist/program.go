@@ -19,7 +19,7 @@ const (
 	// programTimeout is the maximum run time of a program.
 	programTimeout = 10 * time.Second
 	// outputWait is how long the output of a program is read after it has exited. A background
-	// process may still be writing it, and a busy host needs time to read it.
+	// process may still be writing it.
 	outputWait = time.Second
 	// quotedBytesMax is the maximum length of an error message of a program that an error quotes.
 	quotedBytesMax = 200

@@ -13,7 +13,6 @@ package procgroup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"strconv"
@@ -62,16 +61,18 @@ func Start(ctx context.Context, cmd *exec.Cmd) (*Program, error) {
 // then true, and err is not nil.
 func (p *Program) Wait(ctx context.Context) (killed bool, err error) {
 	defer p.members.close()
-	return p.wait(ctx)
+	return p.wait(ctx, func() {})
 }
 
-func (p *Program) wait(ctx context.Context) (killed bool, err error) {
+// wait calls afterExit while the end of ctx still ends the background processes.
+func (p *Program) wait(ctx context.Context, afterExit func()) (killed bool, err error) {
 	ended := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(ended)
 		p.end(KillDelay)
 	})
 	err = p.cmd.Wait()
+	afterExit()
 	killed = !stop()
 	reaper.Waited(p.cmd)
 	if killed {
@@ -108,18 +109,20 @@ func FormatIDs(pids []int) string {
 // Run is Start and Wait for a program that runs again and again. It also ends the background
 // processes, which would otherwise add up. A caller that needs their output sets cmd.WaitDelay.
 func Run(ctx context.Context, cmd *exec.Cmd) error {
-	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, restDelay)
-	p, err := Start(ctx, cmd)
+	output, err := Collect(cmd)
 	if err != nil {
 		return err
 	}
+	finish := func() { output.Finish(cmp.Or(cmd.WaitDelay, restDelay), nil) }
+	p, err := Start(ctx, cmd)
+	if err != nil {
+		finish()
+		return err
+	}
 	defer p.members.close()
-	killed, err := p.wait(ctx)
+	killed, err := p.wait(ctx, finish)
 	if !killed && p.members.anyRecent() {
 		p.end(restDelay)
-	}
-	if errors.Is(err, exec.ErrWaitDelay) {
-		return nil
 	}
 	return err
 }

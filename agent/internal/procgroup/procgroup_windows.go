@@ -2,6 +2,7 @@ package procgroup
 
 import (
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -105,6 +106,9 @@ func (m *members) close() { _ = windows.CloseHandle(m.job) }
 
 // MayHaveWriter returns true: a query of the pipe would wait for a read that is in progress.
 func MayHaveWriter(*os.File) bool { return true }
+
+// unread returns an empty reader, because a read of the pipe could block.
+func unread(*os.File) io.Reader { return io.MultiReader() }
 
 // Discard does nothing: a process that writes to a closed pipe gets an error, but is not killed.
 func Discard(...*os.File) {}
