@@ -19,25 +19,31 @@ func (r *run) checkBalancers() {
 		if m.Status != agent.StatusFailed && m.Status != agent.StatusLeft {
 			continue
 		}
-		var blocked []string
+		var blocked, down []string
 		for _, service := range servicetag.Tags(m.Tags).Lists() {
-			if hasAliveServer(view.Members, service) {
+			switch {
+			case hasAlive(view.Members, func(t servicetag.Tags) bool { return t.Service(service).IsUp() }):
 				blocked = append(blocked, quote(service))
+			case hasAlive(view.Members, func(t servicetag.Tags) bool { return t.IsServer(service) }):
+				down = append(down, quote(service))
 			}
+		}
+		when := ""
+		if len(blocked) == 0 {
+			// A server that is down installs without a confirmation, as in the first release.
+			blocked, when = down, " once a server is up,"
 		}
 		if len(blocked) == 0 {
 			continue
 		}
 		r.report(Check{ID: "render", Result: Warn, Member: m.Name, Address: m.Addr.String(),
-			Text: fmt.Sprintf("releases of %s fail, because the load balancer %s has %v, and cannot confirm drains",
-				shorten(blocked), quote(m.Name), m.Status),
+			Text: fmt.Sprintf("releases of %s fail,%s because the load balancer %s has %v, and cannot confirm drains",
+				shorten(blocked), when, quote(m.Name), m.Status),
 			Remedy: "check that the host is up and connected, and start the agent there; if the member is gone for good: " +
 				forceLeave(m.Name, m.Tags)})
 	}
 }
 
-func hasAliveServer(members []*agent.Member, service string) bool {
-	return slices.ContainsFunc(members, func(m *agent.Member) bool {
-		return m.Status == agent.StatusAlive && servicetag.Tags(m.Tags).IsServer(service)
-	})
+func hasAlive(members []*agent.Member, matches func(servicetag.Tags) bool) bool {
+	return slices.ContainsFunc(members, func(m *agent.Member) bool { return m.Status == agent.StatusAlive && matches(m.Tags) })
 }

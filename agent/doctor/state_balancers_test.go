@@ -26,6 +26,8 @@ func TestDepartedBalancerIsNamedUntilItIsPruned(t *testing.T) {
 
 		testutil.Require(t, a.ForceLeave(t.Context(), "n2", false))
 		wantFindings(t, a, quick, "render", "warn render: .* n2 has left, .*"+prune)
+		announce(t, "down_http=80", server)
+		wantFindings(t, a, quick, "render", "warn render: releases of http fail, once a server is up, because .*"+prune)
 		announce(t, "role=web", server)
 		wantFindings(t, a, quick, "render", "")
 		announce(t, offered, server)

@@ -28,8 +28,13 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 	sentences := make(map[string]string)
 	for version, names := range servers { //order-free: fills a map
 		var parts, keeping, leased, down []string
+		blocked := make(map[string][]string) // by obstacle
 		left := leaseTime
 		for _, name := range names {
+			if obstacle := statuses[name].Obstacle(); statuses[name].Leased && obstacle != "" {
+				blocked[obstacle] = append(blocked[obstacle], name)
+				continue
+			}
 			if statuses[name].Leased {
 				leased, left = append(leased, name), min(left, statuses[name].LeaseLeft)
 			} else {
@@ -44,9 +49,12 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 		}
 		switch {
 		case isComplete && !site.isMissingServers && !slices.ContainsFunc(site.statuses, differs):
-			parts, keeping = []string{"all servers have it, so it stays until the next release"}, nil
+			parts, keeping, blocked = []string{"all servers have it, so it stays until the next release"}, nil, nil
 		case len(leased) > 0:
 			parts = []string{site.describeLease(leased, down, wanted.Version, left)}
+		}
+		for _, obstacle := range slices.Sorted(maps.Keys(blocked)) {
+			parts = append(parts, fmt.Sprintf("%s cannot return to %s %s", ListNames(blocked[obstacle]), wanted.Version, obstacle))
 		}
 		if len(keeping) > 0 {
 			parts = append(parts, "it stays on "+ListNames(keeping)+" until the next release")
@@ -56,11 +64,26 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 	return sentences
 }
 
+// Obstacle completes "cannot return to VERSION" for a server that needs an operator before it can
+// install the wanted version. It returns "" for other servers.
+func (s *Status) Obstacle() string {
+	switch {
+	case s.RecordError != "":
+		return "while the signature of that version is rejected there"
+	case s.StoreError != "":
+		return "while release_file cannot be written there"
+	case s.Health == Maintenance:
+		return "during the maintenance"
+	}
+	return ""
+}
+
 // outlook has what Server.objection would find.
 type outlook struct {
 	tally
 	statuses         []*Status
 	failedOn         string
+	stuck            string // a server that keeps the turn, because it cannot revert
 	isMissingServers bool
 }
 
@@ -70,6 +93,9 @@ func (o *outlook) add(name string, status *Status, wanted Release) {
 	o.isMissingServers = o.isMissingServers || len(status.Failed)+len(status.Reserves) > 0
 	if status.Leased {
 		o.failedOn = cmp.Or(o.failedOn, status.FailedOn)
+	}
+	if status.Marked && status.Version == Unfinished && status.RecordError != "" {
+		o.stuck = cmp.Or(o.stuck, name)
 	}
 	if status.FailedVersion == wanted.Version {
 		o.failedOn = cmp.Or(o.failedOn, name)
@@ -89,6 +115,8 @@ func (o *outlook) describeLease(leased, down []string, wanted string, left time.
 		return fmt.Sprintf("%s until %s has been installed on %s, where that has failed", stays, wanted, o.failedOn)
 	case o.isWantedFailing():
 		return fmt.Sprintf("%s as long as %s%s", stays, wanted, detailFailing)
+	case o.stuck != "":
+		return fmt.Sprintf("%s as long as %s has the turn, and rejects the signature of %s", stays, o.stuck, wanted)
 	case left < time.Second:
 		return fmt.Sprintf("%s will return to %s in the next free turn", servers, wanted)
 	}

@@ -23,6 +23,11 @@ func TestOutlookSaysWhatServersWillDo(t *testing.T) {
 		"that host is gone": {a: with(leased, func(s *Status) { s.FailedOn = "c" }), b: wanted, want: "it keeps serving on a until v1 has been installed on c, where that has failed"},
 		"database is away":  {a: with(leased, func(s *Status) { s.Health, s.FailedOn = Down, "b" }), b: wanted, want: "it is down on a; wherever it works, it keeps serving until v1 has been installed on b, where that has failed"},
 		"a third reboots":   {a: leased, b: with(leased, func(s *Status) { s.Reserves = []string{"c"} }), want: "in 40 s, a, b will begin to return to v1, one server at a time"},
+		"signer is removed": {a: with(leased, func(s *Status) { s.RecordError = "key" }), b: wanted, want: "a cannot return to v1 while the signature of that version is rejected there"},
+		"disk is full":      {a: with(leased, func(s *Status) { s.StoreError = "full" }), b: wanted, want: "a cannot return to v1 while release_file cannot be written there"},
+		"maintenance":       {leased, with(leased, func(s *Status) { s.Health = Maintenance }), true, returns + "; b cannot return to v1 during the maintenance"},
+		"turn is kept":      {a: leased, b: Status{Version: Unfinished, Marked: true, RecordError: "key"}, want: "it keeps serving on a as long as b has the turn, and rejects the signature of v1"},
+		"b needs no return": {a: leased, b: with(wanted, func(s *Status) { s.RecordError = "key" }), want: returns},
 		"older server":      {a: with(kept, func(s *Status) { s.CommitsEarly = false }), b: wanted},
 		"all are wanted":    {a: wanted, b: wanted},
 	} {

@@ -132,7 +132,8 @@ func (r Release) confirmStop(ctx context.Context, before siteStatus, output *rel
 			output.note("Stopped " + what)
 		case !time.Now().Before(deadline) || ctx.Err() != nil:
 			output.note(fmt.Sprintf("Stopped %s on the servers; its command has not reacted, and may have been killed", what))
-			if stopped.Purpose == release.ForLease {
+			blocked := after.names(func(s *release.Status) bool { return s.Installed != s.Wanted && s.Obstacle() != "" })
+			if stopped.Purpose == release.ForLease && len(blocked) == 0 {
 				output.note("Without the command, the servers begin to undo it within a minute")
 			}
 		default:

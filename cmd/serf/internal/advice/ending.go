@@ -179,13 +179,33 @@ func (r Release) outlook() Line {
 		return Line{}
 	}
 	// The servers are older, silent or still installing.
-	switch {
+	switch obstacle := r.obstacle(); {
 	case r.hasWantedDied():
 		return linef("The wanted version %s has been down, so servers that work keep %s.", wanted, r.Version)
+	case obstacle != "":
+		return linef("%s", obstacle)
 	case r.Summary.IsLeased && o.Rollback == "" && len(r.failedOn(wanted)) == 0:
 		return linef("After a minute, servers with %s begin to return to the wanted version %s, unless all have it.", r.Version, wanted)
 	}
 	return Line{}
+}
+
+// obstacle returns a sentence about the changed servers that need an operator before they can
+// return to the wanted version, or "".
+func (r Release) obstacle() string {
+	var parts []string
+	add := func(why string, applies func(run.ReleaseStatus) bool) {
+		names := r.servers(func(s run.ReleaseStatus) bool {
+			return (s.Version == r.Version || s.Version == Unfinished) && applies(s)
+		})
+		if len(names) > 0 {
+			parts = append(parts, listNames(names)+" cannot return to "+r.wanted()+" "+why+".")
+		}
+	}
+	add("until you release it again with an SSH key that is allowed there", func(s run.ReleaseStatus) bool { return s.RecordError != "" })
+	add("while release_file cannot be written there", func(s run.ReleaseStatus) bool { return s.FileError != "" })
+	add("during the maintenance", func(s run.ReleaseStatus) bool { return s.State == stateMaintenance })
+	return strings.Join(parts, " ")
 }
 
 // wayBack names the command that goes back. The version comes from replies that are not signed, so

@@ -407,3 +407,20 @@ func TestSlowStartOfTheOnlyServerNamesTheWait(t *testing.T) {
 		testutil.Want(t, name, slices.Contains(texts(r.Ending()), slow), c.want)
 	}
 }
+
+func TestEndingForecastsNoReturnPastAnObstacle(t *testing.T) {
+	for want, a := range map[string]run.ReleaseStatus{
+		"a cannot return to v1 until you release it again with an SSH key that is allowed there.":       {Version: Unfinished, State: stateDown, RecordError: "key"},
+		"a cannot return to v1 while release_file cannot be written there.":                             {Version: "v2", State: stateServing, FileError: "full"},
+		"a cannot return to v1 during the maintenance.":                                                 {Version: Unfinished, State: stateMaintenance},
+		"After a minute, servers with v2 begin to return to the wanted version v1, unless all have it.": {Version: "v2", State: stateServing},
+	} {
+		a.Member = "a"
+		r := Release{Service: "http", Version: "v2", Summary: run.ReleaseSummary{ExitStatus: exitFailed, Installed: []string{"a"}, IsLeased: true}}
+		r.Overview.Servers = []run.ReleaseStatus{a, {Member: "b", Version: "v1", State: stateServing, RecordError: "key"}}
+		r.Overview.History = historyOf("v1")
+		advice := adviceOf(r)
+		testutil.Want(t, "the forecast", advice[0], want)
+		testutil.Want(t, "the way back", advice[len(advice)-1], "To roll back now: serf release -service=http v1")
+	}
+}

@@ -30,10 +30,11 @@ func (f *renderedFiles) tagChecks(tags config.ServiceTags, members []*agent.Memb
 	for _, service := range slices.Sorted(maps.Keys(files)) {
 		// A list for Munin or memcached needs no tag.
 		hasVersion := func(t config.ServiceTags) bool { return t.Service(service).Version != "" }
-		if tags.ListFile(service) == "" && slices.ContainsFunc(serversOf(service, members), hasVersion) {
+		servers := serversOf(service, members)
+		if tags.ListFile(service) == "" && slices.ContainsFunc(servers, hasVersion) {
 			// The agent cannot know which of several files a load balancer reads.
 			for _, r := range files[service] {
-				checks = append(checks, f.missingTag(service, r.File, len(files[service])))
+				checks = append(checks, f.missingTag(service, r.File, len(files[service]), servers))
 			}
 		}
 	}
@@ -48,6 +49,16 @@ func serversOf(service string, members []*agent.Member) (servers []config.Servic
 		}
 	}
 	return servers
+}
+
+// isAnyUp reports whether a release would wait for load balancers. A server that is down has no
+// requests to lose, and installs without them.
+func isAnyUp(service string, servers []config.ServiceTags) bool {
+	return slices.ContainsFunc(servers, func(t config.ServiceTags) bool { return t.Service(service).IsUp() })
+}
+
+func hasFile(reports []*renderReport, file string) bool {
+	return slices.ContainsFunc(reports, func(r *renderReport) bool { return r.isNamedBy(file) })
 }
 
 // checkTag returns the finding about a tag that is set. lists has a report for each file with a
@@ -73,9 +84,18 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, se
 		c.Text = fmt.Sprintf("the tag %s protects no release: this agent knows no server of the service %q, and cannot confirm drains: %v",
 			tag, service, err)
 		c.Remedy = "if the tag names no service of yours: serf tags -delete " + journal.ShellWord(key) + "; " + seeConfirmations
-	default:
-		c.Text = fmt.Sprintf("releases of %s fail, because this load balancer cannot confirm drains (%s): %v",
+	case !isAnyUp(service, servers) && hasFile(lists, file):
+		// On a new site, the file waits for its first server, which the first release brings.
+		c.Text = fmt.Sprintf("no server of %s is up, so a release needs no confirmation now; this load balancer cannot confirm drains yet (%s): %v",
 			journal.QuoteUnprintable(service), tag, err)
+		c.Remedy = "release a version that works, or repair the service; then run serf doctor again"
+	default:
+		when := ""
+		if !isAnyUp(service, servers) {
+			when = " once a server is up,"
+		}
+		c.Text = fmt.Sprintf("releases of %s fail,%s because this load balancer cannot confirm drains (%s): %v",
+			journal.QuoteUnprintable(service), when, tag, err)
 		c.Remedy = f.otherFiles(service, file, lists) + seeConfirmations
 	}
 	return c
@@ -84,7 +104,7 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, se
 // otherFiles returns the steps that correct a tag whose file has no list of the service, each
 // followed by "; ". They name only files whose drains can be confirmed.
 func (f *renderedFiles) otherFiles(service, file string, lists []*renderReport) (remedy string) {
-	if slices.ContainsFunc(lists, func(r *renderReport) bool { return r.isNamedBy(file) }) {
+	if hasFile(lists, file) {
 		return ""
 	}
 	for _, r := range lists {
@@ -98,7 +118,7 @@ func (f *renderedFiles) otherFiles(service, file string, lists []*renderReport) 
 
 // missingTag returns the finding about a service that has releases and a list in file, but no tag.
 // files is the number of files with such a list.
-func (f *renderedFiles) missingTag(service, file string, files int) doctor.Check {
+func (f *renderedFiles) missingTag(service, file string, files int, servers []config.ServiceTags) doctor.Check {
 	key, value := config.ServiceName(service).ListsKey(), f.shortName(file)
 	c := doctor.Check{ID: "render", Result: doctor.Warn,
 		Text: fmt.Sprintf("releases of %s do not wait until %s has dropped a server, because this agent lacks the tag %s",
@@ -108,7 +128,10 @@ func (f *renderedFiles) missingTag(service, file string, files int) doctor.Check
 	}
 	c.Remedy = "if a load balancer reads that file: serf tags -set " + journal.ShellWord(key+"="+value) +
 		"; see the manual: load-balancers.md#prepare-a-load-balancer"
-	if err := f.confirmDrain(value, service, "", false, false); err != nil {
+	switch err := f.confirmDrain(value, service, "", false, false); {
+	case err != nil && !isAnyUp(service, servers):
+		c.Text += fmt.Sprintf("; this load balancer cannot confirm drains yet: %v", err)
+	case err != nil:
 		c.Text += fmt.Sprintf("; with that tag, they would fail now: %v", err)
 		c.Remedy = "first correct why they would fail; " + c.Remedy
 	}

@@ -88,6 +88,28 @@ func TestDoctorNamesEachFileWithAListOfTheService(t *testing.T) {
 	wantTagChecks(t, &f, config.ServiceTags{"lists_http": "exited.conf"}, members, "warn: .*has exited.* => see .*\n")
 }
 
+func TestDoctorForecastsNoFailureForServersThatAreDown(t *testing.T) {
+	var f renderedFiles
+	testutil.Require(t, f.take(t.Context(), asRoot, rpc.RenderReport{
+		File: "/etc/web.conf", Problem: "no server", Lists: map[string]rpc.RenderedList{"http": {}}, HasLists: true,
+	}))
+	const goesAhead = "no server of http is up, so a release needs no confirmation now; .* => release a version"
+	for _, c := range []struct{ server, file, want string }{
+		{"down_http=80", "web.conf", goesAhead},
+		{"down_http=80 release_http=v1", "web.conf", goesAhead},
+		{"down_http=80 drain_http=disk", "web.conf", goesAhead},
+		{"port_http=80", "web.conf", "releases of http fail, because"},
+		{"down_http=80", "typo.conf", "releases of http fail, once a server is up, because"},
+		{"down_http=80 release_http=v1", "", ".*lacks the tag lists_http; this load balancer cannot confirm drains yet"},
+	} {
+		members := []*agent.Member{
+			{Status: agent.StatusAlive, Tags: testutil.Tags("down_http=80")},
+			{Status: agent.StatusAlive, Tags: testutil.Tags(c.server)},
+		}
+		wantTagChecks(t, &f, config.ServiceTags{"lists_http": c.file}, members, "warn: "+c.want+".*\n")
+	}
+}
+
 // wantTagChecks compares the findings, one in each line, with a regular expression.
 func wantTagChecks(t *testing.T, f *renderedFiles, tags config.ServiceTags, members []*agent.Member, want string) {
 	t.Helper()
