@@ -106,6 +106,7 @@ type renderer struct {
 	unset   map[string]bool // the environment variables that have been logged
 
 	unchecked map[string]bool // the services without a -check that have been logged
+	loose     []looseFilter   // those that have not been logged
 }
 
 func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
@@ -122,6 +123,7 @@ func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
 	}
 	log := &reporter{w: o.Stderr, remind: t.remind, problems: map[string]*problem{}}
 	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, samplers: newSamplers(c, t), unchecked: map[string]bool{}}
+	r.loose = findLooseFilters(o.Tags, log)
 	r.adopt(l)
 	return r, nil
 }
@@ -182,6 +184,7 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 		r.state.Hosts = serverlist.Hosts{}
 	}
 	d.input.markInFile(r.state.InFile)
+	r.loose = reportLooseFilters(r.loose, v, r.log)
 	if r.layout.usesServices() {
 		r.reportUnchecked(v)
 	}

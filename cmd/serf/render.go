@@ -46,7 +46,8 @@ func (p *program) renderCommand() *cli.Command {
 				"within 10s. Use it for nginx and HAProxy."),
 			textFlag("reload", "<command>", "Shell command to run at the start and after each change of -out. "+
 				"It may take 30s, and is repeated until it succeeds."),
-			listFlag("tag", "<key>=<regexp>", "Use only members whose tag matches. Can be "+
+			listFlag("tag", "<key>=<regexp>", "Use only members whose tag matches. Put alternatives in parentheses, "+
+				"like -tag='env=(prod|canary)'. Can be "+
 				"repeated with different keys."),
 			textFlag("template", "path", "Template of the file. SIGHUP reads it again."),
 		),
