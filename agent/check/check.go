@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -131,21 +130,4 @@ func (c Check) ValidateTags(tags map[string]string) error {
 		return fmt.Errorf("the tag %s is set by the check %q", key, c.name)
 	}
 	return nil
-}
-
-// Warnings returns the reasons why c cannot pass now on a member with these tags.
-func (c Check) Warnings(tags map[string]string) (warnings []string) {
-	if c.port(tags) == 0 {
-		warnings = append(warnings, fmt.Sprintf("check %q is paused %s", c.name, c.pauseReason(tags)))
-	}
-	if c.command == "" {
-		return warnings
-	}
-	if _, err := exec.LookPath(procgroup.Words(c.command)[0]); err != nil {
-		warnings = append(warnings, fmt.Sprintf("check %q cannot run: %v", c.name, err))
-	}
-	if mistake := procgroup.Mistake(c.command); mistake != "" {
-		warnings = append(warnings, fmt.Sprintf("check %q: %s", c.name, mistake))
-	}
-	return warnings
 }

@@ -2,10 +2,14 @@ package config
 
 import (
 	"fmt"
+	"maps"
+	"net"
+	"slices"
 	"strings"
 
 	"serf/agent/check"
 	"serf/agent/internal/idledrain"
+	"serf/agent/internal/servicetag"
 )
 
 // protocolWithTags is the first protocol version that announces other tags than the role.
@@ -28,7 +32,7 @@ func (c Config) serviceErrors() []error {
 }
 
 // ServiceWarnings returns warnings about service checks that cannot pass with the configured tags
-// and the programs of this host, and about drains without a check.
+// and the programs of this host, and about tags of services that have no effect.
 func (c Config) ServiceWarnings() (warnings []string) {
 	checks, _ := check.Parse(c.Checks) // Resolve reports the error
 	tags, _ := c.startTags()
@@ -42,5 +46,44 @@ func (c Config) ServiceWarnings() (warnings []string) {
 	for i, text := range c.Checks {
 		names[i], _, _ = strings.Cut(text, "=")
 	}
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		if mistake := serviceTagMistake(key, tags, names); mistake != "" {
+			warnings = append(warnings, fmt.Sprintf("the tag %q %s", key, mistake))
+		}
+	}
 	return append(warnings, idledrain.Warnings(tags, names)...)
+}
+
+// serviceTagMistake returns why a tag that is plainly meant for a service has no effect, as
+// "problem; remedy", or "". checked has the names of the checks. Other tags can have any value,
+// such as port_range=1-9 or mount=rw,size=1.
+func serviceTagMistake(key string, tags map[string]string, checked []string) string {
+	for _, name := range checked {
+		drain := servicetag.Name(name).DrainKey()
+		_, isDrained := tags[drain]
+		// Package idledrain reports a mistyped name of the service.
+		prefix, hasName := strings.CutSuffix(key, name)
+		if hasName && !isDrained && strings.EqualFold(strings.TrimRight(prefix, "-_.: "), "drain") {
+			return "drains nothing; write " + drain
+		}
+	}
+	name, isPort := servicetag.CutPortKey(key)
+	parts := strings.FieldsFunc(tags[key], func(r rune) bool { return strings.ContainsRune(",; ", r) })
+	for _, part := range parts[min(1, len(parts)):] {
+		inner, value, isTag := strings.Cut(part, "=")
+		if isTag && (isPort || len(servicetag.Tags{inner: value}.Services()) > 0) {
+			return "has another tag in its value; give each tag its own flag or JSON key"
+		}
+	}
+	if !isPort || slices.Contains(checked, name) { // the check reports that it is paused
+		return ""
+	}
+	number := strings.TrimSuffix(strings.TrimSuffix(tags[key], "/tcp"), "/udp")
+	if _, port, err := net.SplitHostPort(number); err == nil {
+		number = port
+	}
+	if _, isNumber := servicetag.ParsePort(number); isNumber && number != tags[key] {
+		return "announces no service; write only the number of the port"
+	}
+	return ""
 }

@@ -1,108 +1,120 @@
 package handler
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"os/exec"
-	"path"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 	"unicode"
+
+	"serf/agent/internal/addrlist"
+	"serf/agent/internal/procgroup"
 )
 
-// shellSyntax has the characters with which the shell may change the meaning of a word.
-const shellSyntax = "$`*?[]{}()<>|&;'\"\\~=#!"
+const (
+	// shellSyntax has the characters with which the shell may change the meaning of a word.
+	shellSyntax = "$`*?[]{}()<>|&;'\"\\~=#!"
+	// syntaxTimeout limits the time in which the shell parses a script.
+	syntaxTimeout = 5 * time.Second
 
-// Check returns an error if the program at the beginning of the script cannot run now, or the one
-// that timeout, flock or sudo would start there. It checks only file paths and mistyped filters,
-// because other scripts may use any feature of the shell.
+	// anyKind is a regular expression for the first part of a filter.
+	anyKind = `(user|query|run|release|member-(join|leave|failed|update|reap|\*))`
+
+	wantFilter = "a filter begins with user:, query:, run: or release:, in lower case and without a space"
+	wantForm   = "write FILTER=SCRIPT, as in user:NAME=SCRIPT"
+)
+
+var (
+	// filterAsProgram matches scripts such as "user:purge /bin/purge" and "run deploy=/bin/deploy".
+	filterAsProgram = pattern(`^['"]?` + anyKind + `([:,]|[.-][\w.-]+=|\s+[\w./]|$)|^member-\*=`)
+	// furtherFilter matches a filter in the middle of a text.
+	furtherFilter = pattern(`[\s,;|]((user|query|run|release):|member-(join|leave|failed|update|reap)\b)`)
+	// onlyAssignment matches scripts such as "run_deploy=/bin/deploy -v".
+	onlyAssignment = pattern(`^[\w-]+=[\w./-]+( +-|$)`)
+	// plainStart matches the start of a script or a filter. What follows may have a password.
+	plainStart = pattern(`^['"=]?[\w./*-]*(:[\w.*-]*)?`)
+)
+
+func pattern(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
+
+// Check returns an error if the handler is plainly mistyped, or if the program at the beginning of
+// its script cannot run now, or the one that timeout, flock or sudo would start there. It does not
+// look up programs without a path, which may be commands of the shell.
 func (h Handler) Check() error {
-	words := strings.Fields(h.Script)
-	if len(words) > 0 && isMistypedFilter(words[0]) {
-		return fmt.Errorf("event handler '%s' cannot be run: a filter begins with user:, query:, run: or release:, in lower case and without a space", words[0])
+	script := strings.TrimLeft(h.Script, " \t\n")
+	if mistake := scriptMistake(script); mistake != "" {
+		return cannotRun(plainStart().FindString(script), errors.New(mistake))
 	}
-	if runtime.GOOS == "windows" {
-		return checkForCmd(h.Script)
+	if err := checkScript(script); err != nil {
+		return err
 	}
-	if i := slices.IndexFunc(words, func(word string) bool { return strings.ContainsAny(word, shellSyntax) }); i >= 0 {
-		words = words[:i]
-	}
-	for isRoot := false; len(words) > 0; words = wrappedCommand(words) {
-		// Under sudo, the rights and the PATH are those of another user.
-		err := checkProgram(words[0])
-		if err != nil && (!isRoot || (path.IsAbs(words[0]) && errors.Is(err, fs.ErrNotExist))) {
-			return err
-		}
-		isRoot = isRoot || path.Base(words[0]) == "sudo"
-	}
-	return nil
-}
-
-// wrapper describes the arguments of a program that starts another one.
-type wrapper struct {
-	switches, options string // without and with a value
-	operands          int    // before the command
-}
-
-// wrappers are the programs that the manual puts before a script.
-var wrappers = map[string]wrapper{
-	"timeout": {switches: "-v --foreground --preserve-status", options: "-k -s", operands: 1},
-	"flock":   {switches: "-n -o -s -x -F", options: "-w -E", operands: 1},
-	"sudo":    {switches: "-n -E -H", options: "-u -g"},
-}
-
-// wrappedCommand returns the command that the wrapper words[0] starts. It returns nil for another
-// program, and for an option that it does not know.
-func wrappedCommand(words []string) []string {
-	w, isWrapper := wrappers[path.Base(words[0])]
-	if !isWrapper {
-		return nil
-	}
-	for i := 1; i < len(words); i++ {
-		switch word := words[i]; {
-		case slices.Contains(strings.Fields(w.options), word):
-			i++
-		case slices.Contains(strings.Fields(w.switches), word):
-			// A switch has no value to skip.
-		case strings.HasPrefix(word, "-"):
-			return nil
-		case w.operands == 0:
-			return words[i:]
-		default:
-			w.operands--
+	for _, e := range h.entries {
+		_, name, _ := strings.Cut(e.text, ":")
+		if mistake := nameMistake(name); mistake != "" {
+			return fmt.Errorf("event handler for '%s' needs an event with exactly the name in its filter, which %s",
+				plainStart().FindString(e.text), mistake)
 		}
 	}
 	return nil
 }
 
-// checkProgram returns an error if program cannot run now.
-func checkProgram(program string) error {
-	path, err := exec.LookPath(program)
-	if !strings.Contains(program, "/") {
-		info, statErr := os.Stat(program)
-		if err == nil || statErr != nil || !info.Mode().IsRegular() {
-			return nil // in PATH, or built into the shell
-		}
-		return fmt.Errorf("event handler '%s' cannot be run: it is not in PATH; write ./%s for the file in the working directory", program, program)
+func cannotRun(program string, cause error) error {
+	return fmt.Errorf("event handler '%s' cannot be run: %w", program, cause)
+}
+
+// nameMistake returns what is wrong with the NAME in user:NAME, as "problem; remedy", or "".
+func nameMistake(name string) string {
+	switch {
+	case strings.TrimSpace(name) != name:
+		return "begins or ends with a space; remove the space"
+	case furtherFilter().MatchString(name):
+		return "contains another filter; separate filters with commas"
+	case strings.HasSuffix(name, "*"):
+		return "ends with *; list each name, or omit the name to match all"
+	case addrlist.IsTemplate(name):
+		return "contains a variable that was not replaced; write its value"
+	case strings.IndexAny(name, addrlist.Quotes) == 0:
+		return "begins with a quotation mark; remove the quotation marks"
 	}
-	if err == nil || errors.Is(err, exec.ErrDot) {
-		err = checkFirstLine(path)
+	return ""
+}
+
+// scriptMistake returns why script is not what the user meant as the script, or "".
+func scriptMistake(script string) string {
+	first := script
+	if i := strings.IndexAny(script, " \t\n"); i >= 0 {
+		first = script[:i]
 	}
-	if e, ok := errors.AsType[*exec.Error](err); ok {
-		err = e.Err // without the path, which is in the text below
+	switch {
+	case isMistypedFilter(first):
+		return wantFilter
+	case strings.HasPrefix(first, "="):
+		return "the script begins with =; " + wantForm
+	case filterAsProgram().MatchString(script) && !isProgram(strings.Trim(first, `'"`)):
+		return "the shell takes this filter for a program; " + wantForm
+	case onlyAssignment().MatchString(script):
+		return "the text before = is not a filter, and the script starts no program; " + wantForm
 	}
-	if errors.Is(err, fs.ErrPermission) {
-		err = fmt.Errorf("%w; make it executable with chmod +x", err)
+	// After a character of the shell, the rest of the word may be a text or a comment.
+	program := first
+	if i := strings.IndexAny(first, shellSyntax); i >= 0 {
+		program = first[:i]
 	}
-	if err != nil {
-		return fmt.Errorf("event handler '%s' cannot be run: %w", program, err)
+	switch {
+	case furtherFilter().MatchString(program):
+		return "it contains another handler; give each its own flag or list element"
+	case runtime.GOOS != "windows" && strings.ContainsAny(program, "\r\u00A0\u200B\uFEFF") && !isProgram(program):
+		return "the name of the program has an invisible character, such as a Windows line end; remove it"
 	}
-	return nil
+	return ""
 }
 
 // isMistypedFilter reports whether the first word of a script has the form KIND:NAME=, such as
@@ -113,40 +125,48 @@ func isMistypedFilter(word string) bool {
 	return len(kind) > 1 && strings.Contains(rest, "=") && !strings.ContainsFunc(kind, isNoLetter)
 }
 
-// checkFirstLine returns an error if the system does not find the interpreter of the script at
-// path. The editor may have saved Windows line ends or a byte order mark.
-func checkFirstLine(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil // a program can run without being readable
-	}
-	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, 256)) // Linux reads as many bytes
-	line, _, _ := bytes.Cut(head, []byte("\n"))
-	switch {
-	case bytes.HasPrefix(line, []byte("\uFEFF")), bytes.HasPrefix(line, []byte{0xFF, 0xFE}), bytes.HasPrefix(line, []byte{0xFE, 0xFF}):
-		return errors.New("the file begins with a byte order mark; save it as UTF-8 without one")
-	case bytes.HasPrefix(line, []byte("#!")) && bytes.HasSuffix(line, []byte("\r")):
-		return errors.New("the file has Windows line ends; save it with Unix line ends")
-	}
-	return checkInterpreter(line)
+func isProgram(name string) bool {
+	_, err := exec.LookPath(name)
+	return err == nil || errors.Is(err, exec.ErrDot)
 }
 
-// checkInterpreter returns an error if the program that line names after "#!" does not exist.
-func checkInterpreter(line []byte) error {
-	text, found := strings.CutPrefix(string(line), "#!")
-	words := strings.Fields(text)
-	if !found || len(words) == 0 {
-		return nil
+// checkScript returns an error if the shell cannot start the first program of script.
+func checkScript(script string) error {
+	if runtime.GOOS == "windows" {
+		return checkForCmd(script)
 	}
-	if _, err := os.Stat(words[0]); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("its interpreter %s does not exist", words[0])
+	words := strings.Fields(script)
+	if i := slices.IndexFunc(words, func(word string) bool { return strings.ContainsAny(word, shellSyntax) }); i >= 0 {
+		words = words[:i]
 	}
-	if path.Base(words[0]) != "env" || len(words) != 2 {
-		return nil
+	isPlain := !strings.ContainsAny(script, shellSyntax+"\n")
+	if program, err := procgroup.CheckCommand(words, isPlain); err != nil {
+		return cannotRun(program, err)
 	}
-	if _, err := exec.LookPath(words[1]); errors.Is(err, exec.ErrNotFound) {
-		return fmt.Errorf("its interpreter %s is not in PATH", words[1])
+	switch start := plainStart().FindString(script); {
+	case isQuotedCommand(script):
+		return cannotRun(start, errors.New("the quotation marks make the arguments a part of the program's name; remove them"))
+	case strings.ContainsAny(script, "'\"`(){}|&;") && hasSyntaxError(script):
+		return cannotRun(start, errors.New("/bin/sh finds a syntax error in the script; check its quotation marks, and run syntax of bash with bash -c"))
 	}
 	return nil
+}
+
+// isQuotedCommand reports whether script is a program and its arguments in one pair of quotes.
+func isQuotedCommand(script string) bool {
+	words := procgroup.Words(script)
+	if len(words) != 1 {
+		return false
+	}
+	program, _, hasArguments := strings.Cut(words[0], " ")
+	return hasArguments && isProgram(program) && !isProgram(words[0])
+}
+
+// hasSyntaxError lets the shell parse script without running it. It drops the message of the shell,
+// which may quote a password.
+func hasSyntaxError(script string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), syntaxTimeout)
+	defer cancel()
+	exit, hasExited := errors.AsType[*exec.ExitError](procgroup.Run(ctx, exec.Command("/bin/sh", "-n", "-c", script)))
+	return hasExited && exit.ExitCode() > 0
 }
