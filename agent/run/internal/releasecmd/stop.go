@@ -177,6 +177,6 @@ func (s siteStatus) addLeftovers(summary *Summary) {
 		lacks := wanted.Stamp.After(status.Installed) && status.Version != wanted.Version
 		// The stop has ended its install of a later release, which is what the operator wants.
 		isReverting := status.Version == release.Unfinished && status.Highest.After(wanted.Stamp)
-		return lacks && !isReverting && status.Health != release.Maintenance
+		return lacks && !isReverting && status.Health != release.Maintenance && status.RecordError == ""
 	})
 }

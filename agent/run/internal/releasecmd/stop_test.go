@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/agent/internal/runlink"
+	"serf/agent/internal/sshsig/sshsigtest"
 	"serf/agent/run/internal/releasecmd"
 	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/runtest"
@@ -47,6 +48,30 @@ func TestStopEndsARolloutBetweenTwoServers(t *testing.T) {
 			s.Release("v3").Want(0, "n0 ok", "n1 ok")
 		})
 	}
+}
+
+func TestNoReturnIsForecastWithoutTheSigner(t *testing.T) {
+	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
+		s.Release("v1").Want(0, "n0 ok", "n1 ok")
+		s.Alice = sshsigtest.NewKey()
+		s.Allow("alice " + s.Alice.Line())
+		c, stop := s.Release("v2"), s.Release("")
+		stop.StopScripts = true
+		c.OnResult = func(r runcmd.Result) {
+			if r.Outcome == wire.OK {
+				stop.Want(0, "n0 ok: no script was running", "n1 ok: no script was running")
+			}
+		}
+		c.Perform(s.T.Context())
+		testutil.WantList(s.T, "the notes", stop.Notes,
+			"Stopped the release of v2 by alice on the servers; its command has not reacted, and may have been killed")
+		testutil.Want(s.T, "the outlook", s.Overview().Outlook["v2"],
+			"v2 is not committed: n0 cannot return to v1 while the signature of that version is rejected there.")
+		s.Pass(10 * time.Minute)
+		s.WantVersions("v2", "v1")
+		s.Release("v1").Want(0, "n0 ok", "n1 ok")
+		s.WantVersions("v1", "v1")
+	})
 }
 
 func TestStopOnOneServerSparesTheRollout(t *testing.T) {
