@@ -57,7 +57,11 @@ func (c *conclusion) addressAfterRestart() {
 	if name := l.links[l.RestartAddr].name; name != "" {
 		text += ", the address of " + name
 	}
-	c.add(Warn, "address", fmt.Sprintf(`to keep the address, add this line to the configuration: "advertise": %q`, l.KeepAdvertise), "%s", text)
+	remedy := fmt.Sprintf(`to keep the address, add this line to the configuration: "advertise": %q`, l.KeepAdvertise)
+	if l.AdvertiseNetwork.IsValid() {
+		remedy = fmt.Sprintf(`to keep the address, replace the network in the configuration: "advertise": %q`, l.KeepAdvertise)
+	}
+	c.add(Warn, "address", remedy, "%s", text)
 	c.add(Warn, riskID, fmt.Sprintf("see the finding %q with this text", "address"), "%s", text)
 }
 
@@ -114,7 +118,7 @@ func (l *local) orNetwork(ip netip.Addr) string {
 	if bound := l.bind.Addr(); !bound.IsUnspecified() && bound != ip {
 		return ""
 	}
-	return l.addrs.OrNetwork(ip)
+	return l.addrs.OrNetwork(ip, l.AdvertiseNetwork)
 }
 
 // expectsOtherHosts reports whether there are members or join addresses on other hosts.
@@ -137,7 +141,8 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 	case bridges().MatchString(l.link.name) && (p != nil || isAloneOnLink):
 		remedy = "if the members are on other hosts, set -bind to the address of another interface" + restartsHere
 		if l.configured || l.AdvertiseNetwork.IsValid() {
-			remedy = "if the members are on other hosts, set -advertise to their network" + restartsHere
+			// The present network may contain both the members and the bridge.
+			remedy = fmt.Sprintf("if the members are on other hosts, set -advertise to their network, which must not contain %v", ip) + restartsHere
 		}
 		if p != nil && p.seenAs.IsValid() && p.seenAs != ip {
 			remedy += fmt.Sprintf(": restart the agent with %s=%v", l.addressFlag(), seenAs(p)) + restartsHere

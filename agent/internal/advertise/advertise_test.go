@@ -184,7 +184,7 @@ func TestAdvertiseWarningNamesTheRemedy(t *testing.T) {
 		{"no UDP behind NAT", "203.0.113.1:7946", "0.0.0.0:7946", true, false, ""},
 	} {
 		p := Path{advertised: netip.MustParseAddrPort(c.advertised), local: addr(1).Addr(), peer: addr(2)}
-		got := advertiseWarning(p, netip.MustParseAddrPort(c.bound), c.configured, c.responds, nil)
+		got := advertiseWarning(p, &Config{Bound: netip.MustParseAddrPort(c.bound), Configured: c.configured}, c.responds, nil)
 		if !strings.HasSuffix(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s: got %q, want one that ends with %q", c.name, got, c.want)
 		}
@@ -227,7 +227,7 @@ func addr(i int) netip.AddrPort {
 func TestAdvertiseWarningOffersTheNetwork(t *testing.T) {
 	p := Path{advertised: bridge, local: leased.Addr(), peer: seed}
 	for _, configured := range []bool{false, true} {
-		got := advertiseWarning(p, anyAddr, configured, true, onInterface(leased))
+		got := advertiseWarning(p, &Config{Bound: anyAddr, Configured: configured}, true, onInterface(leased))
 		if !strings.Contains(got, "-advertise=10.0.0.1:7946 (or -advertise=10.0.0.0/24") {
 			t.Errorf("configured: %v: got %q", configured, got)
 		}

@@ -122,6 +122,20 @@ var histories = []struct{ name, setting, start, inputs string }{
 		host docker public
 		wait 1h
 		listed 203.0.113.3 => yield 203.0.113.3`},
+	{"tunnel is removed after a yield", "", "10.9.0.3", `
+		host own vpn
+		listed 100.64.0.2 => yield 100.64.0.2
+		wait 1h
+		listed 10.9.0.3 => logDisagree
+		host own => logMissing
+		listed 10.9.0.3 => yield 10.9.0.3`},
+	{"container does not pull its host back after a yield", "", "172.17.0.1", `
+		host docker own
+		listed 10.9.0.3 => yield 10.9.0.3
+		host docker => logMissing
+		wait 25s
+		unreached 172.17.0.1
+		host docker own => logPresent ask`},
 	{"listed at an address of a NAT device", "", "10.9.0.3", `
 		host own
 		listed 198.51.100.9 => logDisagree
@@ -236,6 +250,58 @@ var histories = []struct{ name, setting, start, inputs string }{
 		host own lease => keep ask
 		listed 10.9.0.3 => yield 10.9.0.3`},
 
+	{"yield between two addresses with /32", "10.0.0.0/8", "10.7.0.1", `
+		host service alias
+		listed 10.9.0.100 => yield 10.9.0.100`},
+	{"yield to an address with /32 without a network", "", "10.9.0.3", `
+		host own alias
+		listed 10.9.0.100 => yield 10.9.0.100`},
+	{"yield to IPv6", "bind [::]", "fd00::7", `
+		unnoticed ipv6
+		listed fd00::3 => yield fd00::3`},
+	{"bound address in a network is lost", "bind 10.9.0.3 in 10.9.0.0/24", "10.9.0.3", `
+		host own
+		host lease => logMissing`},
+	{"two former addresses", "address", "10.9.0.100", `
+		unnoticed own alias lease
+		listed 10.9.0.3 => retire ask
+		listed 10.9.0.7 => retire ask`},
+	{"two leases in quick succession", "10.9.0.0/24", "10.9.0.8", `
+		host bond
+		host own => logMissing
+		wait 5s
+		host own => replaceLost 10.9.0.3
+		host lease => replaceLost 10.9.0.7`},
+	{"new lease just after a floating address", "10.9.0.0/24", "10.9.0.200", `
+		host own shared => unfloat 10.9.0.3 ask
+		host lease => replaceLost 10.9.0.7`},
+	{"floating address does not replace another one", "10.0.0.0/8", "10.9.0.100", `
+		host alias
+		host service => replaceLost 10.7.0.1
+		host alias service => keep ask`},
+	{"third address ends a correction", "", "172.17.0.1", `
+		host own docker
+		unreached 10.9.0.3 => correct 10.9.0.3
+		host +lease => replaceLost 10.9.0.7
+		wait 1h
+		unnoticed lease own
+		listed 10.9.0.3 confirmed => retire ask`},
+	{"no way back before the loss is noticed", "", "172.17.0.1", `
+		host own docker
+		unreached 10.9.0.3 => correct 10.9.0.3
+		unnoticed docker
+		unreached 172.17.0.1`},
+	{"the way forth leads only to the corrected address", "", "172.17.0.1", `
+		host own docker
+		unreached 10.9.0.3 => correct 10.9.0.3
+		host docker => logMissing ask
+		unreached 172.17.0.1 => correct 172.17.0.1
+		unnoticed vpn docker
+		unreached 100.64.0.2`},
+	{"source is the advertised address", "", "10.9.0.3", `
+		host own
+		unreached 10.9.0.3`},
+
 	{"Docker is installed and removed", "", "10.9.0.3", `
 		host docker own
 		reached
@@ -243,6 +309,11 @@ var histories = []struct{ name, setting, start, inputs string }{
 		host docker own
 		host own
 		host docker own => logRestart`},
+	{"Podman is installed beside an address with /32", "10.0.0.0/8", "10.9.0.100", `
+		reached
+		host alias
+		host podman alias => logRestart
+		host podman alias`},
 	{"Docker is installed on a host with a network", "10.9.0.0/24", "10.9.0.3", `
 		reached
 		host docker own`},
@@ -338,7 +409,9 @@ func TestHistoriesOfTheAddress(t *testing.T) {
 			cfg := Config{Enabled: true, Bound: anyAddr, Configured: history.setting == "address"}
 			cfg.Within, _ = netip.ParsePrefix(history.setting)
 			if bound, isBound := strings.CutPrefix(history.setting, "bind "); isBound {
+				bound, network, _ := strings.Cut(bound, " in ")
 				cfg.Bound = withPort(bound)
+				cfg.Within, _ = netip.ParsePrefix(network)
 			}
 			r := replay{now: time.Unix(1e9, 0)}
 			r.decider = newDecider(r.now, withPort(history.start), &cfg)
@@ -372,5 +445,19 @@ func TestEvidenceAboutAFormerAddressDoesNotCount(t *testing.T) {
 	result := d.onListing(now, listing{addr: withPort("198.51.100.9"), confirmed: own}, hostWith([]string{"lease"}))
 	if d.isReached || result.action != logDisagree {
 		t.Errorf("reached: %v, action %s", d.isReached, actionNames[result.action])
+	}
+}
+
+// A suspicion raises the incarnation of the old record, so that the first leave does not remove it.
+func TestNewerRecordIsRetiredAgainImmediately(t *testing.T) {
+	now, h := time.Unix(1e9, 0), hostWith([]string{"own", "lease"})
+	d := newDecider(now, withPort("10.9.0.7"), &Config{Enabled: true, Bound: anyAddr, Configured: true})
+	for i, step := range []struct {
+		incarnation uint32
+		want        action
+	}{{5, retire}, {4, keep}, {6, retire}, {6, keep}} {
+		if got := d.onListing(now, listing{addr: withPort("10.9.0.3"), incarnation: step.incarnation}, h).action; got != step.want {
+			t.Errorf("listing %d: got %s, want %s", i, actionNames[got], actionNames[step.want])
+		}
 	}
 }

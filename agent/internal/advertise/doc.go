@@ -21,8 +21,8 @@
 //	            source address.
 //	yield       A listing, within yieldTime of the start or a    the listed address
 //	            loss, unless it is outdated. Otherwise only if
-//	            no member reaches the address, or if the
-//	            corrected address is listed.
+//	            no member reaches the address, the host
+//	            lacks it, or the corrected one is listed.
 //	retirement  A listing. An ack has arrived at the address,    none; the members drop the
 //	            or the operator has selected it on this host.    listed address
 //
@@ -30,14 +30,14 @@
 // start would choose it, and if it is the new address of its row. A listing is a member's record of
 // this agent with another address, where the pings of members arrive at this agent. It is outdated
 // if at least as many of the tested members use only the present address: they reach it, and do not
-// list or do not reach the other one. To leave out containers on this host, such a member counts
-// only if the first of the others reaches it, or if the host sends to it from the source address of
-// the default route.
+// list or do not reach the other one. Containers on this host do not count: see withoutContainers.
 //
 // Only a retirement applies to an address that the operator has configured or bound. With a
 // network, the agent takes no address outside that network.
 //
-// Start with decider in decide.go, which makes all these decisions without I/O. The follower
-// (follow.go) reads the host (host.go) and carries the decisions out. Checker collects the evidence
-// from the network: about paths in check.go and evidence.go, and about listings in listing.go.
+// Start with decider in decide.go, which applies this table to the evidence, without I/O. The
+// follower (follow.go) reads the host (host.go) and carries the decisions out. Checker collects the
+// evidence about paths in check.go and evidence.go. Two decisions are made outside the decider.
+// Between its pings, listing.go decides which members count, and whether a listing leads here or is
+// outdated. Without a network, transport.AdvertisedAddr chooses the successor, with its own delay.
 package advertise

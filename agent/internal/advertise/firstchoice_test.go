@@ -35,18 +35,24 @@ type boot struct {
 	choice    netip.AddrPort   // of a new start
 	reaching  []netip.AddrPort // the peers whose packets arrive at bridge
 	sendErr   error
-	taps      []diag.Tap
+	has       hostaddr.List
+	readErr   error
+	taps      map[*diag.Tap]diag.Tap
+	pinged    map[netip.AddrPort]int // from a new port
+	pulled    []string               // by PushPull
 	members   []*membership.Member
 	announced []netip.AddrPort
 	informed  []netip.AddrPort // by AnnounceTo
 }
 
 func newBoot(t *testing.T, changes ...func(*Config)) *boot {
-	b := &boot{t: t, choice: bridge}
+	b := &boot{t: t, choice: bridge, has: onInterface(leased, bridge)}
+	b.taps, b.pinged = make(map[*diag.Tap]diag.Tap), make(map[netip.AddrPort]int)
 	cfg := Config{
 		Enabled: true, Bound: netip.MustParseAddrPort("0.0.0.0:7946"), Views: new(views.History), Log: journal.New(journal.Options{}),
 		Network: b, AnnounceTo: func(peer netip.AddrPort) { b.set(func() { b.informed = append(b.informed, peer) }) },
-		Advertised: bridge, PushPull: func(string) {}, Announce: func(to netip.AddrPort) {
+		PushPull:   func(name string) { b.set(func() { b.pulled = append(b.pulled, name) }) },
+		Advertised: bridge, Announce: func(to netip.AddrPort) {
 			b.set(func() { b.announced = append(b.announced, to) })
 			b.publish(to)
 		},
@@ -54,8 +60,11 @@ func newBoot(t *testing.T, changes ...func(*Config)) *boot {
 	for _, change := range changes {
 		change(&cfg)
 	}
+	if cfg.Advertised != bridge {
+		b.has, b.choice = onInterface(cfg.Advertised), cfg.Advertised
+	}
 	b.Checker = newChecker(cfg, b)
-	b.publish(bridge)
+	b.publish(cfg.Advertised)
 	go b.follower.run(t.Context(), nil)
 	synctest.Wait()
 	return b
@@ -85,8 +94,37 @@ func (b *boot) choose() (choice netip.Addr) {
 }
 
 func (*boot) track(netip.AddrPort) advertisedAddr { return nil }
-func (*boot) addrs() (hostaddr.List, error)       { return onInterface(leased, bridge), nil }
 func (*boot) permanent(ip netip.Addr) netip.Addr  { return ip }
+
+func (b *boot) addrs() (hostaddr.List, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.readErr != nil {
+		return nil, b.readErr
+	}
+	return b.has, nil
+}
+
+// changeHost gives the host the named hostAddrs, and waits until the agent has seen them.
+func (b *boot) changeHost(names ...string) {
+	h := hostWith(names)
+	b.set(func() { b.has, b.choice = h.addrs, netip.AddrPortFrom(h.choice, 7946) })
+	time.Sleep(2 * addrCheckInterval)
+	synctest.Wait()
+}
+
+// wantLines requires count log lines that contain text.
+func (b *boot) wantLines(text string, count int) {
+	b.t.Helper()
+	if got := len(linesAbout(b.cfg.Log, text)); got != count {
+		b.t.Errorf("got %d lines with %q, want %d: %q", got, text, count, linesAbout(b.cfg.Log, "agent: "))
+	}
+}
+
+func (b *boot) facts() (f diag.Facts) {
+	b.AddTo(&f)
+	return f
+}
 
 func (*boot) source(ip netip.Addr) netip.Addr {
 	if netip.PrefixFrom(bridge.Addr(), 16).Contains(ip) {
@@ -96,8 +134,8 @@ func (*boot) source(ip netip.Addr) netip.Addr {
 }
 
 func (b *boot) Tap(f diag.Tap) (stop func()) {
-	b.set(func() { b.taps = append(b.taps, f) })
-	return func() {}
+	b.set(func() { b.taps[&f] = f })
+	return func() { b.set(func() { delete(b.taps, &f) }) }
 }
 
 func (b *boot) SendFromNewPort(to netip.AddrPort, message []byte) error {
@@ -105,6 +143,7 @@ func (b *boot) SendFromNewPort(to netip.AddrPort, message []byte) error {
 	defer b.mu.Unlock()
 	ping, err := swim.DecodePing(message)
 	testutil.Require(b.t, err)
+	b.pinged[to]++
 	for _, tap := range b.taps {
 		tap(to, time.Now(), swim.AppendAck(nil, &swim.Ack{Sequence: ping.Sequence + 1}))
 		if slices.Contains(b.reaching, to) {

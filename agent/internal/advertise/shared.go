@@ -14,7 +14,8 @@ type shared struct {
 	changed chan struct{} // see nextChange; nil if it has no reader
 }
 
-// get returns a copy of the decider, for questions.
+// get returns a copy of the decider, for questions. An input to that copy would be lost: use
+// decide.
 func (s *shared) get() *decider {
 	s.mu.Lock()
 	defer s.mu.Unlock()

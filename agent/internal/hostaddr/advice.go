@@ -24,16 +24,21 @@ func (l List) NetworkOf(ip netip.Addr) (network netip.Prefix, isFound bool) {
 }
 
 // OrNetwork returns the text that follows the advice "-advertise=ADDRESS" for the address ip. It is
-// empty if no network can select ip, for example because ip belongs to a NAT device.
-func (l List) OrNetwork(ip netip.Addr) string {
-	if network, isFound := l.NetworkOf(ip); isFound {
+// empty if no network can select ip, for example because ip belongs to a NAT device. present is
+// the network that "advertise" names now, if any. The text never offers that network again.
+func (l List) OrNetwork(ip netip.Addr, present netip.Prefix) string {
+	if network, isFound := l.NetworkOf(ip); isFound && network != present {
 		return fmt.Sprintf(" (or -advertise=%v, which suits all hosts of that network)", network)
+	}
+	if present.Contains(ip.Unmap()) {
+		return ""
 	}
 	// WireGuard and some clouds give each host an address with /32. Only the operator knows the
 	// network.
 	for _, a := range l {
 		if a.IP() == ip.Unmap() && a.Prefix.IsSingleIP() && a.IP().IsGlobalUnicast() && !l.hasNeighbour(a) {
-			return " (or -advertise with a network that contains this address and those of the other hosts)"
+			return " (or -advertise with a network that contains this address and those of the other hosts, " +
+				"but no other address of this host)"
 		}
 	}
 	return ""

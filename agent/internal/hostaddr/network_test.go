@@ -129,8 +129,24 @@ func TestAdviceNamesOnlyANetworkThatSelectsTheAddress(t *testing.T) {
 		if got := host.Value(addr); got != tt.value {
 			t.Errorf("value for %v: got %q, want %q", addr, got, tt.value)
 		}
-		if got := host.OrNetwork(addr.Addr()); !strings.Contains(got, tt.offer) || (got == "") != (tt.offer == "") {
+		if got := host.OrNetwork(addr.Addr(), netip.Prefix{}); !strings.Contains(got, tt.offer) || (got == "") != (tt.offer == "") {
 			t.Errorf("offer for %v: got %q, want %q", addr, got, tt.offer)
+		}
+	}
+}
+
+func TestAdviceDoesNotOfferThePresentNetwork(t *testing.T) {
+	host := layout("eth0 10.9.0.3/24", "eth1 10.8.0.3/32", "podman0 10.88.0.1/16")
+	for _, tt := range []struct{ ip, present, offer string }{
+		{"10.9.0.3", "10.9.0.0/24", ""},
+		{"10.9.0.3", "10.0.0.0/8", "-advertise=10.9.0.0/24,"},
+		{"10.8.0.3", "10.0.0.0/8", ""},
+		{"::ffff:10.8.0.3", "10.8.0.0/24", ""},
+		{"10.8.0.3", "10.88.0.0/16", "but no other address of this host"},
+	} {
+		got := host.OrNetwork(netip.MustParseAddr(tt.ip), netip.MustParsePrefix(tt.present))
+		if !strings.Contains(got, tt.offer) || (got == "") != (tt.offer == "") {
+			t.Errorf("offer for %s with %s: got %q, want %q", tt.ip, tt.present, got, tt.offer)
 		}
 	}
 }

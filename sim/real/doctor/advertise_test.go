@@ -39,6 +39,17 @@ func addInterface(a agent, name string, addrs ...string) {
 // installDocker adds a bridge that a start prefers to eth0, because its network is larger.
 func installDocker(a agent) { addInterface(a, "docker0", "172.16.0.1/12") }
 
+func installPodman(a agent) { addInterface(a, "podman0", "10.88.0.1/16") }
+
+// addWithSingleAddress is addRented at a provider that assigns addresses with /32. The agent
+// advertises the provider's whole range.
+func (w *world) addWithSingleAddress() agent {
+	a := w.addRented()
+	a.Host.IP("-4 addr flush dev eth0", "addr add "+a.Host.Addr+"/32 dev eth0", "route add 10.0.0.0/8 dev eth0")
+	w.configure(a, `{"advertise": "10.0.0.0/8"}`)
+	return a
+}
+
 // announcesOnly waits until observer has seen a join at addr, and requires that it has seen a at no
 // other address.
 func (w *world) announcesOnly(observer, a agent, addr string) {
@@ -180,6 +191,52 @@ func TestAdvertisedNetwork(t *testing.T) {
 				w.restart([]agent{a}, "-advertise="+value)
 				w.cured(a, "-quick")
 			}
+		},
+		"same-subnet-twice": func(w *world) {
+			const hint = "over (eth0) or eth1, you can instead set 'interface'"
+			seed, a := w.start(1)[0], w.addRented("-advertise="+clusterNetwork)
+			addInterface(a, "eth1", "10.91.9.7/16 noprefixroute")
+			w.onlyWarns(a, hint)
+			w.part(w.failsToStart(a), "hint: .*"+hint)
+			w.restart([]agent{a}, "-iface="+w.part(w.beforeStart(a, "^fail address: "), hint))
+			w.announcesOnly(seed, a, a.Host.Addr)
+			w.cured(a, "-quick")
+		},
+		"interface-would-not-start": func(w *world) {
+			a := w.addRented("-advertise=10.0.0.0/8")
+			a.Host.IP("addr add 10.19.0.3/16 dev pub0") // the first address there is public
+			w.onlyWarns(a, "over eth0, you can")
+			setFlags(a, "-bind=[::]")
+			w.onlyWarns(a, "or to one address\n")
+		},
+		"podman-installed-later": func(w *world) {
+			seed, a := w.start(1)[0], w.addWithSingleAddress()
+			w.Join(a)
+			w.AwaitAgreement()
+			installPodman(a)
+			a.AwaitLog(w, "a restart would advertise 10.88.0.1")
+			line := w.part(describe(w.awaitFinding(a, "it would announce 10.88.0.1").Checks...), `replace the network .*("advertise": "[\d./]+")`)
+			w.part(a.Log(), "replace the network .*"+line)
+			// The second setting is that of the manual.
+			for _, setting := range []string{line, `"advertise": "` + clusterNetwork + `"`} {
+				w.configure(a, "{"+setting+"}")
+				w.restart([]agent{a})
+				w.announcesOnly(seed, a, a.Host.Addr)
+				w.cured(a, "-quick")
+			}
+		},
+		"podman-in-the-network": func(w *world) {
+			seed, a := w.start(1)[0], w.addWithSingleAddress()
+			installPodman(a)
+			w.Join(a)
+			a.AwaitLog(w, "restart this agent with -advertise="+a.Bind+"\n")
+			remedy := w.diagnose(a, "^fail bridge: ")
+			w.follow("which must not contain 10.88.0.1")
+			testutil.Want(w, "offers of a network", strings.Count(remedy, "(or -advertise"), 0)
+			a.MustRun(w, "leave") // as the unit of systemd does
+			seed.AwaitLog(w, "EventMemberLeave: "+a.Node)
+			w.restart([]agent{a}, w.flag(remedy, "-advertise"))
+			w.cured(a)
 		},
 		"selected-address": func(w *world) {
 			a := w.addRented("-advertise=10.0.0.0/8")
