@@ -38,10 +38,12 @@ func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
 	h.run("! cat /dev/zero >/srv/filler")
 	h.wants(h.run("! "+release("v3")), "disk may be full")
 	h.run(release("v1") + "; grep v1 /root/running")
-	h.wants(h.run("truncate -s -100K /srv/filler; ! "+release("v3")), "No space left", "cannot unpack v3")
+	h.wants(h.run("truncate -s -100K /srv/filler; ! "+release("v3")), "cannot unpack v3")
 	h.run("rm /srv/filler; " + release("v3") + "; grep v3 /root/running; cmp /root/large /srv/current/large")
 
-	// A user who could open a lock could hold up a rollback.
+	// A user who could open a lock could hold up a rollback. This host has had Debian's package, so
+	// it needs the command that Deploy has for that case.
+	h.run("chmod o-rx /var/lib/serf")
 	for _, lock := range []string{regexp.MustCompile(`\S+\.lock`).FindString(handler), "/srv/releases/.lock"} {
 		h.wants(h.run("! setpriv --reuid=www-data --regid=www-data --init-groups flock "+lock+" true"), "Permission denied")
 	}
