@@ -68,6 +68,8 @@ func TestMistakesWithNetworksNameTheRemedy(t *testing.T) {
 	lo := loopback(t)
 	for _, tt := range []struct{ bind, iface, advertise, want string }{
 		{"10.0.0.0/24", "", "", "hint: remove 'bind' (-bind), and name the network with 'advertise' (-advertise=10.0.0.0/24)"},
+		{"10.0.0.0/24", "", "10.0.0.0/24", "hint: remove 'bind' (-bind), because 'advertise' (-advertise) already names"},
+		{"0.0.0.0", "10.0.0.5/24", "10.0.0.0/24", "hint: remove 'interface' (-iface), because"},
 		{"fd00::/64", "", "", "(-advertise=fd00::/64)"},
 		{"0.0.0.0", "10.0.0.5/24", "", "hint: remove 'interface' (-iface), and name the network with 'advertise' (-advertise=10.0.0.0/24)"},
 		{"0.0.0.0", "10.0.0.5", "", "hint: name an address with 'bind'"},

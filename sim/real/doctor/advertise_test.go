@@ -264,6 +264,7 @@ func TestAdvertisedNetwork(t *testing.T) {
 				r := a.Run(w, "agent", mistake)
 				testutil.Want(w, "hint for "+mistake, w.part(r.Stderr, `hint: .*(-advertise=[\d./]+)`), "-advertise="+clusterNetwork)
 			}
+			w.part(a.Run(w, "agent", "-bind=eth0", "-advertise="+clusterNetwork).Stderr, "hint: remove 'bind' .* already names that network")
 		},
 		"address-lost": func(w *world) {
 			w.start(1)
