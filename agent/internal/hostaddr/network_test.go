@@ -173,3 +173,17 @@ func TestReadAgreesWithPackageNet(t *testing.T) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }
+
+func TestAmbiguityHasOnlyTheAddressesOfItsText(t *testing.T) {
+	for count, want := range map[int]int{2: 2, 100: describedMax} {
+		var interfaces []string
+		for i := range count {
+			interfaces = append(interfaces, fmt.Sprintf("eth%d 10.9.%[1]d.3/24", i))
+		}
+		host := layout(interfaces...)
+		_, err := host.InNetwork(netip.MustParsePrefix("10.0.0.0/8"))
+		if ambiguous, _ := errors.AsType[AmbiguousError](err); !slices.Equal(ambiguous.Addrs(), host[:want]) {
+			t.Errorf("%d interfaces: got %v, want the first %d", count, ambiguous.Addrs(), want)
+		}
+	}
+}
