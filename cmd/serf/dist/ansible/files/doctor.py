@@ -1,0 +1,15 @@
+"""Requires that the agent lists all hosts and passes serf doctor, and returns the warnings."""
+import verify
+from host import Stop
+
+
+def main(inventory, orders):
+    def examine(running):
+        verify.require_members(running, orders["members"])
+        findings = running.findings()
+        failures = [verify.describe(f) for f in findings if f["result"] == "fail"]
+        if failures:
+            raise Stop("serf doctor has failed: " + "; ".join(failures))
+        return [verify.describe(f) for f in findings]
+
+    return verify.eventually(examine)

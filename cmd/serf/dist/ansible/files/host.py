@@ -1,0 +1,105 @@
+"""The files and commands of a host, and what the playbook remembers there."""
+import contextlib
+import fcntl
+import hashlib
+import json
+import os
+import subprocess
+from pathlib import Path
+
+CONFIG = "/etc/serf/serf.json"
+KEY = "/etc/serf/gossip.key"
+KEYRING = "/var/lib/serf/keyring.json"
+TAGS = "/var/lib/serf/tags.json"
+DEFAULTS = "/usr/lib/serf/defaults.json"
+DROP_INS = "/etc/systemd/system/serf.service.d/"
+PACKAGE = "/var/cache/serf-ansible.deb"
+# The state names files that root deletes, so the agent's user must not be able to write it.
+STATE = "/etc/serf/ansible/state"
+
+
+class Stop(Exception):
+    """Stop ends the run with a message, which must contain no secret."""
+
+
+class Busy(Stop):
+    """Busy makes Ansible repeat the step. A script that waited would go on after Ctrl-C."""
+
+
+def lock():
+    """Waits for the step of any other run, including one that was interrupted."""
+    fcntl.flock(os.open("/run/serf-ansible.lock", os.O_CREAT, 0o600), fcntl.LOCK_EX)
+
+
+def run(*command, check=True, env=None):
+    """Runs a command. With check, a failure stops the run, and shows the command's output."""
+    env = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C.UTF-8", **(env or {})}
+    result = subprocess.run(command, env=env, input="", capture_output=True, errors="replace")
+    if check and result.returncode != 0:
+        raise Stop(f"{' '.join(command[:2])} has failed: {result.stdout} {result.stderr}")
+    return result
+
+
+def unit(name):
+    """Returns a property of the agent's unit."""
+    return run("systemctl", "show", "--value", "--property=" + name, "serf").stdout.strip()
+
+
+def package(field):
+    """Returns a field of the installed package, or an empty string."""
+    return run("dpkg-query", "-Wf", "${" + field + "}", "serf", check=False).stdout
+
+
+def read(path):
+    """Returns the content of a file, which is empty if the file is missing."""
+    return Path(path).read_bytes() if os.path.isfile(path) else b""
+
+
+def read_json(path):
+    try:
+        return json.loads(read(path) or "{}") or {}
+    except ValueError:
+        raise Stop(f"{path} is not valid JSON. Repair or delete it.") from None
+
+
+def remove(path):
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(path)
+
+
+def write(path, content, uid=0, gid=0, mode=0o600):
+    """Replaces a file in one step, because the agent or a handler may read it at any time."""
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    new = os.path.dirname(path) + "/.serf-ansible.new"
+    remove(new)
+    try:
+        with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+            file.write(content)
+            file.flush()
+            os.fchown(file.fileno(), uid, gid)
+            os.fchmod(file.fileno(), mode)
+            os.fsync(file.fileno())
+        os.replace(new, path)
+    except OSError as error:
+        remove(new)
+        raise Stop(f"Cannot write {path}: {error.strerror}.") from None
+
+
+def digest(value):
+    return hashlib.sha256(value if isinstance(value, bytes) else value.encode()).hexdigest()
+
+
+def state():
+    return {
+        "tags": [],  # the names of the tags that the playbook has set
+        "files": [],  # the files of serf_files that the playbook has created
+        "keys": [],  # digests of the keys that the cluster had in earlier runs
+        "rpc": {},  # the environment with which commands have last reached the agent
+        "started": None,  # a digest of the files with which the playbook has started the agent
+        "before": None,  # what worked before a change that has not been verified yet
+        **read_json(STATE),
+    }
+
+
+def remember(**values):
+    write(STATE, json.dumps({**state(), **values}).encode())

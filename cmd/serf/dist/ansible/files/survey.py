@@ -1,0 +1,76 @@
+"""Describes the host as it is, with its key. It runs also on the hosts outside --limit."""
+import contextlib
+import glob
+import json
+import os
+
+import agent
+import host
+
+
+def main():
+    problem = other_setup()
+    if problem:
+        return {"problem": problem}
+    state = host.state()
+    facts = {
+        "addresses": [address["local"] for _, address in addresses()],
+        "key": primary_key(),
+        "key_file": host.read(host.KEY).decode().strip(),
+        "known_keys": state["keys"],
+        "unfinished": state["before"] is not None,
+        "name": None,  # of the running agent
+        "alive": {},  # the IP addresses of the members, by name
+    }
+    if agent.is_running():
+        try:
+            running = agent.Agent()
+        except host.Stop as error:
+            raise host.Stop("The agent does not respond. Stop it with sudo systemctl stop serf, "
+                            f"and repeat the run. {error}") from None
+        facts["name"] = running.name
+        for name, member in running.alive().items():
+            facts["alive"][name] = member["addr"].rpartition(":")[0].strip("[]")
+    return facts
+
+
+def primary_key():
+    """Returns the key with which the agent would start, or None."""
+    keys = host.read_json(host.KEYRING) or host.read(host.KEY).decode().split()
+    return keys[0] if keys else None
+
+
+def addresses():
+    """Returns the addresses of the interfaces that are up, each after its interface's name."""
+    links = json.loads(host.run("ip", "-json", "address", "show", "up").stdout)
+    return [(link["ifname"], address) for link in links for address in link.get("addr_info", [])]
+
+
+def other_setup():
+    """Describes a set-up that is not the playbook's, whose settings a run would lose or ignore."""
+    configs = [str(path) for path in host.Path("/etc/serf").glob("*.json")]
+    signs = ["/usr/local/bin/serf", "/etc/systemd/system/serf.service"]
+    if host.unit("LoadState") == "masked":
+        return "serf.service is masked. Unmask it, or remove the host from the inventory."
+    if os.path.exists(host.STATE):
+        for path in set(configs) - {host.CONFIG}:
+            return f"Move the settings of {path} to serf_settings, and delete that file."
+    else:
+        signs += configs + [host.KEY, "/var/lib/serf/*", host.DROP_INS + "*.conf"]
+    found = [path for sign in signs for path in glob.glob(sign)] + list(other_agents())
+    if "-" in host.package("Version"):
+        found.append("the distribution's package of serf")
+    if found:
+        return (f"The agent was set up in another way: the host has {', '.join(found)}. The "
+                "playbook adopts no host. Uninstall serf there, or remove it from the inventory.")
+    return None
+
+
+def other_agents():
+    for process in [] if agent.is_running() else glob.glob("/proc/[0-9]*"):
+        with contextlib.suppress(OSError):  # The process may have exited.
+            words = host.read(process + "/cmdline").split(b"\0")
+            is_agent = os.path.basename(words[0]) == b"serf" and words[1:2] == [b"agent"]
+            in_unit = b"/serf.service" in host.read(process + "/cgroup")
+            if is_agent and not in_unit and os.path.samefile(process + "/ns/net", "/proc/1/ns/net"):
+                yield "an agent with the process ID " + os.path.basename(process)

@@ -1,0 +1,123 @@
+"""Lets the program of the new package validate a copy of the new files, as the agent's user."""
+import base64
+import json
+import os
+import re
+import shutil
+
+import host
+from host import Stop
+from wanted import ids
+
+# Many hosts allow no programs in /tmp.
+ROOT = "/var/cache/serf-ansible.trial"
+PATH = re.compile(r"(?<![\w./])/[\w.@+/-]+")
+
+
+def run(plan):
+    """Returns the version of the package, or None if it is installed, and all new settings."""
+    shutil.rmtree(ROOT, ignore_errors=True)
+    try:
+        version = unpack()
+        require_named_files(plan)
+        return version, validate(plan)
+    except Stop as error:
+        raise Stop(str(error).replace(ROOT, "").replace("==> ", "")) from None
+    finally:
+        shutil.rmtree(ROOT, ignore_errors=True)
+
+
+def unpack():
+    fields = host.run("dpkg-deb", "--show", "--showformat=${Package} ${Version} ${Architecture}",
+                      host.PACKAGE, check=False).stdout.split()
+    if fields[:1] != ["serf"] or "-" in fields[1]:
+        raise Stop("serf_package is not a package that make deb has built.")
+    _, version, architecture = fields
+    needed = host.run("dpkg", "--print-architecture").stdout.strip()
+    if architecture != needed:
+        raise Stop(f"serf_package is for {architecture}. Build one with make deb ARCH={needed}.")
+    host.run("dpkg-deb", "--extract", host.PACKAGE, ROOT)
+
+    # Two builds of a changed checkout have the same version, so compare the files too.
+    paths = [str(path) for folder in ("bin", "lib", "share/serf")
+             for path in host.Path(ROOT, "usr", folder).rglob("*")]
+    has_files = all(host.read(path) == host.read(path[len(ROOT):]) for path in paths)
+    status = host.package("Status")
+    if has_files and status.endswith(" ok installed") and host.package("Version") == version:
+        return None
+    if status.startswith("hold"):
+        raise Stop("The package is on hold. Run sudo apt-mark unhold serf, or use --limit.")
+    return version
+
+
+def require_named_files(plan):
+    """The agent starts without the script of a handler, and the next release would then fail."""
+    files = plan.wanted.files
+    texts = [json.dumps(plan.wanted.settings), plan.drop_ins]
+    texts += [f.content.decode(errors="replace") for f in files.values() if f.content[:2] == b"#!"]
+    packaged = host.run("dpkg-query", "--listfiles", "serf", check=False).stdout.split()
+    for path in PATH.findall(re.sub(r"(?m)^\s*#.*", "", "\n".join(texts))):
+        if path in plan.delete:
+            raise Stop(f"{path} has left serf_files, but a setting, script or drop-in names it.")
+        is_absent = path.startswith(("/usr/lib/serf/", "/usr/share/serf/")) and not os.path.exists(path)
+        if (path in packaged or is_absent) and path not in files and not os.path.exists(ROOT + path):
+            raise Stop(f"serf_package lacks {path}, which a handler or another setting needs. "
+                       "Take a later package, or change the setting.")
+    for path in files:
+        if os.path.exists(ROOT + os.path.realpath(path)):
+            raise Stop(f"{path} in serf_files belongs to the package. Choose another path.")
+
+
+def validate(plan):
+    user = plan.account("User")
+    uid, gid = ids(user, plan.account("Group"))
+    os.chown(ROOT, 0, gid)
+    os.chmod(ROOT, 0o750)
+    os.chown(ROOT + "/var/lib/serf", uid, gid)
+    os.makedirs(ROOT + "/run/serf")
+    os.chown(ROOT + "/run/serf", uid, gid)
+    for path, file in plan.wanted.files.items():
+        host.write(ROOT + path, *file)
+        # A broken rule can lock the playbook and the operator out.
+        if path.startswith("/etc/sudoers") and host.run("visudo", "-cf", ROOT + path, check=False).returncode:
+            raise Stop(f"{path} in serf_files has a syntax error. Test it with visudo -cf.")
+    host.write(ROOT + host.KEY, base64.b64encode(os.urandom(32)), *ids("root", "_serf"), 0o640)
+    host.write(ROOT + host.TAGS, json.dumps(plan.tags).encode(), uid, gid)
+    for path in host.DEFAULTS, host.CONFIG:
+        file = host.Path(ROOT + path)
+        file.write_text(PATH.sub(lambda match: copy_of(match[0]), file.read_text()))
+
+    groups = host.run("id", "-G", user, check=False).stdout.split() or [str(gid)]
+    for line in re.findall(r"(?m)^\s*SupplementaryGroups\s*=(.*)", plan.drop_ins):
+        groups += [str(ids("root", group)[1]) for group in line.split()]
+    command = ["setpriv", f"--reuid={uid}", f"--regid={gid}", "--groups=" + ",".join(groups),
+               ROOT + "/usr/bin/serf", "agent",
+               "-config-file=" + ROOT + host.DEFAULTS, "-config-file=" + ROOT + host.CONFIG]
+    result = host.run(*command, "-validate", check=False)
+    output = result.stdout + result.stderr
+    if result.returncode != 0:
+        raise Stop(f"The agent of serf_package rejects the configuration, as {user}: {output}")
+    for line in output.splitlines():
+        # A script outside serf_files may come later, for example with the application.
+        if "cannot be run" in line and ROOT in line:
+            raise Stop(f"Correct the entry in serf_files: {line}")
+    printed = host.run(*command, "-print-config").stdout
+    require_rpc_access(json.loads(printed))
+    return json.loads(printed.replace(ROOT, ""))
+
+
+def copy_of(path):
+    is_copied = os.path.isfile(ROOT + path) or os.path.dirname(path) in ("/var/lib/serf", "/run/serf")
+    return ROOT + path if is_copied else path
+
+
+def require_rpc_access(settings):
+    """The playbook must still be able to verify the agent, and to set its tags."""
+    certificate, authority = settings["rpc_tls_cert"], settings["rpc_tls_client_ca"]
+    if authority and host.run("openssl", "verify", "-purpose", "sslclient", "-CAfile", authority,
+                              "-untrusted", certificate, certificate, check=False).returncode:
+        raise Stop("The playbook connects to the agent with rpc_tls_cert, so rpc_tls_client_ca "
+                   "must accept that certificate for a client.")
+    has_token = settings["rpc_auth_file"] or host.read_json(ROOT + host.CONFIG).get("rpc_auth")
+    if settings["rpc_anonymous"] not in ("", "operator") and not has_token:
+        raise Stop("rpc_anonymous would lock the playbook out. Also set rpc_auth_file.")

@@ -1,0 +1,141 @@
+"""Checks the six variables of a host, and turns them into files and tags."""
+import base64
+import collections
+import grp
+import ipaddress
+import json
+import os
+import pwd
+import re
+
+import host
+from host import Stop
+
+TYPES = {"serf_package": str, "serf_network": str, "serf_seeds": list,
+         "serf_settings": dict, "serf_tags": dict, "serf_files": list}
+TYPE_NAMES = {str: "a string", list: "a list, as in [a, b]", dict: "a mapping, as in {name: value}"}
+FIXED_SETTINGS = {"encrypt_key_file": host.KEY, "keyring_file": host.KEYRING, "tags_file": host.TAGS}
+RESERVED_PATHS = (r"/etc/serf/([^/]*\.json|gossip\.key|ansible(/.*)?)|/var/lib/serf/.*"
+                  r"|/etc/systemd/system/serf\.service|/usr/local/bin/serf")
+# An ID that Debian gives to no account. It stands for _serf until the package creates that user.
+UNUSED_ID = 65533
+
+File = collections.namedtuple("File", "content uid gid mode")
+
+
+def ids(owner, group=None):
+    """Returns the IDs of a user and a group. The default is the user's own group."""
+    def find(lookup, name):
+        try:
+            return lookup(str(name))[2:4]
+        except KeyError:
+            if name != "_serf":
+                raise Stop(f"The user or group '{name}' does not exist. Create it first.") from None
+            return UNUSED_ID, UNUSED_ID
+    uid, gid = find(pwd.getpwnam, owner)
+    return uid, find(grp.getgrnam, group)[0] if group else gid
+
+
+class Wanted:
+    def __init__(self, variables, packages, sources):
+        for name, value in variables.items():
+            # After a typo such as serf_tag, the run would remove all tags.
+            if name not in TYPES:
+                raise Stop(f"{name} is not known. The variables are {', '.join(TYPES)}.")
+            if not isinstance(value, TYPES[name]):
+                raise Stop(f"{name} must be {TYPE_NAMES[TYPES[name]]}.")
+        for name in "serf_package", "serf_network", "serf_seeds":
+            if not variables.get(name):
+                raise Stop(f"{name} is required. Set it in the inventory.")
+        if len(packages) != 1:
+            raise Stop(f"serf_package '{variables['serf_package']}' matches {len(packages)} files. "
+                       "Run make deb, and name one package, relative to the inventory's folder.")
+        self.network = parse_network(variables["serf_network"])
+        self.seeds = [parse_seed(seed) for seed in variables["serf_seeds"]]
+        self.settings = parse_settings(variables.get("serf_settings", {}), self.network, self.seeds)
+        self.tags = dict(parse_tag(*tag) for tag in variables.get("serf_tags", {}).items())
+        self.files = parse_files(variables.get("serf_files", []), iter((sources or "").split()))
+        # The configuration is last, because the unit can start as soon as that file exists.
+        config = json.dumps(self.settings, indent=2, sort_keys=True) + "\n"
+        self.files[host.CONFIG] = File(config.encode(), *ids("root", "_serf"), 0o640)
+
+
+def parse_network(text):
+    try:
+        if "/" in text:
+            return ipaddress.ip_network(text, strict=False)
+    except ValueError:
+        pass
+    raise Stop(f"serf_network '{text}' is not a network, such as 10.0.0.0/24.")
+
+
+def parse_seed(text):
+    try:
+        return str(ipaddress.ip_address(str(text)))
+    except ValueError:
+        raise Stop(f"'{text}' in serf_seeds is not an IP address, such as 10.0.0.2.") from None
+
+
+def parse_settings(given, network, seeds):
+    given = {name.lower(): value for name, value in given.items()}  # as the agent does
+    for name, value in given.items():
+        if name in ("tags", "role"):
+            raise Stop(f"Move '{name}' from serf_settings to serf_tags.")
+        if name == "encrypt_key" or value != FIXED_SETTINGS.get(name, value):
+            raise Stop(f"Remove '{name}' from serf_settings: the playbook manages keys and tags.")
+    joins = given.get("retry_join", [])
+    if not isinstance(joins, list):
+        raise Stop(f"retry_join in serf_settings must be {TYPE_NAMES[list]}.")
+    return {"advertise": str(network), **FIXED_SETTINGS, **given, "retry_join": seeds + joins}
+
+
+def parse_tag(name, value):
+    # YAML reads no as False, and 1.10 as 1.1.
+    if type(value) not in (str, int):
+        raise Stop(f"Put the value of '{name}' in serf_tags in quotes.")
+    if not name or "=" in name or name.startswith(("down_", "deploying_")):
+        raise Stop(f"serf_tags cannot set a tag with the name '{name}'.")
+    if name.startswith("port_") and not (str(value).isdecimal() and 0 < int(value) < 65536):
+        raise Stop(f"{name} in serf_tags is '{value}', but must be a port from 1 to 65535.")
+    return name, str(value)
+
+
+def parse_files(entries, sources):
+    files = {}
+    for number, entry in enumerate(entries, 1):
+        fields = set(entry) - {"group"} if isinstance(entry, dict) else set()
+        if fields ^ {"dest", "owner", "mode"} not in ({"src"}, {"content"}):
+            raise Stop(f"Entry {number} of serf_files needs dest, owner, mode, and either src or "
+                       "content. The only other field is group.")
+        path = str(entry["dest"])
+        try:
+            if path in files:
+                raise Stop("There are two entries for this file.")
+            files[path] = parse_file(path, entry, sources)
+        except Stop as error:
+            raise Stop(f"{path} in serf_files: {error}") from None
+    return files
+
+
+def parse_file(path, entry, sources):
+    if path != os.path.normpath("/" + path.lstrip("/")):
+        raise Stop("dest must be an absolute path that ends with the name of the file.")
+    if os.path.islink(path) or os.path.exists(path) and not os.path.isfile(path):
+        raise Stop("The host has a folder or a link there. Name a file.")
+    if re.fullmatch(RESERVED_PATHS, os.path.realpath(path)):
+        raise Stop("The playbook manages this path. Use serf_settings, serf_tags or a drop-in.")
+    # Without quotes, YAML reads 644 and 0644 as different numbers.
+    if not (isinstance(entry["mode"], str) and re.fullmatch("0?[0-7]{3}", entry["mode"])):
+        raise Stop("mode must be an octal number in quotes, such as '0644'.")
+    if "src" in entry:
+        source = next(sources)[1:]
+        if source == "missing":
+            raise Stop("src is not a file. A relative path begins in the inventory's folder.")
+        content = base64.b64decode(source)
+    elif isinstance(entry["content"], str):
+        content = entry["content"].encode()
+    else:
+        raise Stop("content must be a string.")
+    if re.match(rb"#![^\n]*\r\n", content):
+        raise Stop("A script with Windows line ends cannot run. Save it with Unix line ends.")
+    return File(content, *ids(entry["owner"], entry.get("group")), int(entry["mode"], 8))
