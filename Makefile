@@ -102,10 +102,14 @@ bin/LICENSE: program
 	@{ cat LICENSE && printf '\nThe program contains the following libraries.\n\n' && $(DIST)/licenses bin/serf; } >$@
 
 # The default compression would take a third of the time of these tests.
-check-deb check-suites: export DPKG_DEB_COMPRESSOR_LEVEL = 0
+check-deb check-playbook check-suites: export DPKG_DEB_COMPRESSOR_LEVEL = 0
 check-deb: deb ## test the package with lintian, dpkg and systemd (root)
 	lintian --fail-on error,warning --info bin/serf_*.deb
 	$(REAL) -timeout 15m -parallel 4 ./$(DIST)
+
+PLAYBOOK_TESTS := Guide
+check-playbook: deb ## follow the guide to Ansible on hosts with systemd and SSH (root; PLAYBOOK_TESTS=. runs all cases)
+	$(REAL) -v -timeout 90m -run '$(PLAYBOOK_TESTS)' ./$(DIST)/ansible
 
 check-release: oci ## test images, archives, the module and the examples (root)
 	@$(MAKE) --no-print-directory dist PLATFORMS='linux_amd64 linux_arm64'
@@ -121,7 +125,7 @@ test-386: ## run the fast tests of the protocol as 32-bit programs (on amd64)
 	GOARCH=386 $(TEST) -tags $(TAGS) -short $(call timeout,10m) $(PURE:%=./%)
 
 # The parts of test-real. .ci/run knows which of them can run concurrently.
-REAL_PARTS := check-deb check-release check-recipes check-shop check-packages check-suites check-theirs
+REAL_PARTS := check-deb check-playbook check-release check-recipes check-shop check-packages check-suites check-theirs
 test-real $(REAL_PARTS): export REQUIRE_TEST_TOOLS = 1
 test-real: ## run the tests with real programs: Debian's serf, systemd, nginx, Wine and others (root)
 	@test "$$(id -u)" = 0 || { echo 'make test-real needs root, for network namespaces and mounts' >&2; exit 1; }
@@ -299,8 +303,9 @@ lint: style vet lint-scripts ## run go vet, gofmt, staticcheck and lint-scripts,
 
 # serf.rc sets variables that only FreeBSD's rc.subr reads.
 SCRIPTS = $(shell find $(DIST) -type f ! -name serf.rc -exec awk 'FNR == 1 && /^.!.bin.(ba)?sh/ {print FILENAME}' {} +)
-lint-scripts: ## run shellcheck on the scripts in cmd/serf/dist
+lint-scripts: ## run shellcheck on the scripts in cmd/serf/dist, and ansible-lint on the playbook
 	shellcheck --exclude=SC2016,SC2018,SC2019 $(SCRIPTS)
+	cd $(DIST)/ansible && LC_ALL=C.UTF-8 ansible-lint --nocolor --offline --strict cluster.yml tasks vars </dev/null
 
 style: ## run the parts of lint that take seconds: gofmt, conditions and the width of comments
 	$(GO) run ./sim/proof/conditions .

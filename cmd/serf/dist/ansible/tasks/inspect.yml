@@ -56,11 +56,10 @@
     argv: [/usr/bin/python3, -Ic, "{{ _serf_main }}", plan]
     stdin: "{{ {'code': _serf_code, 'inventory': _serf_inventory, 'diff': ansible_diff_mode} | to_json }}"
   register: _serf_plan
-  <<: &read
-    changed_when: false
-    failed_when: false
-    check_mode: false
-    no_log: true
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  no_log: true
 
 - name: Look at the hosts outside --limit  # noqa run-once
   ansible.builtin.command:
@@ -72,7 +71,10 @@
   register: _serf_others
   ignore_unreachable: true
   ignore_errors: true  # otherwise an unreachable host ends the play all the same
-  <<: *read
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  no_log: true
 
 - name: Find the key and the order of the hosts  # noqa run-once
   vars:
@@ -92,7 +94,10 @@
   delegate_to: localhost
   run_once: true
   register: _serf_decision
-  <<: *read
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  no_log: true
 
 - name: Stop if the inspection has found a problem  # noqa run-once
   ansible.builtin.fail:
