@@ -1,0 +1,64 @@
+//go:build real
+
+package ansible
+
+import (
+	"strings"
+	"testing"
+)
+
+const secret = "a-secret-in-a-file"
+
+// file returns the variable serf_files with one entry.
+func file(fields string) string { return "serf_files: [{" + fields + "}]" }
+
+// Each run gives two hosts a different mistake, and lb1 none.
+func TestInspectionRejectsWrongValues(t *testing.T) {
+	s := newSite(t, "lb1", "web1", "web2")
+	s.local(`dpkg-deb -R bin/*.deb arm; sed -i 's/^Architecture:.*/Architecture: s390x/' arm/DEBIAN/control; dpkg-deb -Znone -b arm`)
+	const rest = "owner: root, mode: '0600', content: " + secret
+	for _, pair := range [][2]struct{ variables, message string }{
+		{{"serf_network: 0.0.0.0/0", "matches several interfaces: docker0, eth0"}, {"serf_network: 172.17.0.0/16", "does not lead to the seed"}},
+		{{"serf_network: 10.0.0.0", "is not a network"}, {"serf_network: 10.9.0.0/24", "has no address in"}},
+		{{"serf_seeds: []", "serf_seeds is required"}, {"serf_seeds: 10.0.0.2", "must be a list"}},
+		{{"serf_seeds: [lb1]", "is not an IP address"}, {"serf_package: none.deb", "matches 0 files"}},
+		{{"serf_package: inventory.yml", "is not a package"}, {"serf_package: arm.deb", "is for s390x"}},
+		{{"serf_tag: {a: b}", "serf_tag is not known"}, {"serf_tags: {a: 1.10}", "in quotes"}},
+		{{"serf_tags: {port_http: http}", "must be a port"}, {"serf_tags: {a: " + strings.Repeat("x", 600) + "}", "512"}},
+		{{"serf_settings: {log_levl: info}", "log_levl"}, {"serf_settings: {Encrypt_Key: " + secret + "}", "Remove 'encrypt_key'"}},
+		{{"serf_settings: {tags: {a: b}}", "to serf_tags"}, {"serf_settings: {rpc_anonymous: read}", "lock the playbook out"}},
+		{{file("dest: /a, content: " + secret), "needs dest, owner, mode"}, {file("dest: /a, owner: root, mode: 644, content: a"), "octal number"}},
+		{{file("dest: /a, group: nope, " + rest), "'nope' does not exist"}, {file("dest: /a, owner: root, mode: '0644', src: none"), "src is not a file"}},
+		{{file("dest: /etc/serf/gossip.key, " + rest), "manages this path"}, {file("dest: /usr/bin/serf, " + rest), "belongs to the package"}},
+		{{file("dest: /etc/sudoers.d/a, " + rest), "syntax error"}, {file("dest: /etc, " + rest), "a folder or a link"}},
+		{{file("dest: /a, "+rest) + "\nserf_settings: {rpc_auth_file: /a}", "permission denied"}, {file("dest: /a, "+rest) + "\nserf_settings: {event_handlers: [/a]}", "cannot be run"}},
+		{{"serf_tags: {a: '{{ typo }}'}", "'typo' is undefined"}, {file("dest: '{{ other }}', " + rest), "'other' is undefined"}},
+		{{"serf_settings: {node_name: lb1}", "lb1, web1 would have the same name"}},
+		{{"serf_seeds: [10.0.0.2, 10.0.0.33]", "10.0.0.33 in serf_seeds"}},
+	} {
+		s.write("host_vars/web1.yml", pair[0].variables)
+		s.write("host_vars/web2.yml", pair[1].variables)
+		s.rejects("--diff -v", pair[0].message, pair[1].message)
+	}
+	s.wantsSecret(secret)
+}
+
+func TestInspectionRejectsUnsuitableHosts(t *testing.T) {
+	s := newSite(t, "lb1", "web1", "web2")
+	s.keeps("lb1 web1 web2", func() { s.wants(s.play("--check --diff"), "install serf", "changed=1") })
+	s.rejects("--limit web2", "no agent to join")
+
+	s.on("web2", "mv /etc/os-release /root; echo ID=fedora >/etc/os-release")
+	s.rejects("", "needs Debian or Ubuntu, but this host runs fedora")
+	s.on("web2", "echo ID=ubuntu >/etc/os-release; mkdir /etc/serf; echo {} >/etc/serf/mine.json")
+	s.rejects("", "web2: The agent was set up in another way")
+	s.rejects("--limit lb1,web1", "web2: The agent was set up in another way")
+	s.on("web2", "rm -r /etc/serf")
+
+	s.edit("web2:", "web2: {ansible_port: 23}")
+	s.rejects("", "Connection refused")
+	s.rejects("--limit lb1,web1", "No key was found, but web2 cannot be inspected")
+
+	s.edit("serf:", "sref:")
+	s.rejects("", "no host in the group")
+}
