@@ -431,8 +431,10 @@ func TestCountersFollowAMessageUntilItIsSent(t *testing.T) {
 	q, sum := New(Config{RetransmitMult: 2}), 0
 	push(t, q, "a", labelled("a", 4), true)
 	q.SumInto(&sum)
-	for _, want := range []string{"1 1 0", "1 0 0", "0 0 1"} {
-		testutil.Want(t, "queued, unsent and sent", fmt.Sprint(sum, q.Unsent(), q.Stats().Sent), want)
+	for _, want := range []struct{ queued, unsent, sent int }{{1, 1, 0}, {1, 0, 0}, {0, 0, 1}} {
+		testutil.Want(t, "queued", sum, want.queued)
+		testutil.Want(t, "unsent", q.Unsent(), want.unsent)
+		testutil.Want(t, "sent", int(q.Stats().Sent), want.sent)
 		q.Take(new(Batch), 0, 100, 1)
 	}
 }

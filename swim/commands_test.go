@@ -57,13 +57,20 @@ func TestStreamsOfCommandsStartNowAndAreBounded(t *testing.T) {
 		want(t, name+": error", command(), nil)
 		effects := takeEffects(n)
 		dial := effects[len(effects)-1]
-		want(t, name+": stream", fmt.Sprint(dial.To, dial.Deadline.Sub(now), dial.WantReply), fmt.Sprint(bigAddr(1), 10*time.Second, name != "SendUserStream"))
+		want(t, name+": To", dial.To, bigAddr(1))
+		want(t, name+": timeout", dial.Deadline.Sub(now), 10*time.Second)
+		want(t, name+": WantReply", dial.WantReply, name != "SendUserStream")
 		want(t, name+": second one is rejected", errors.Is(command(), ErrBusy) && len(takeEffects(n)) == 0, true)
 		s := n.Stats()
-		want(t, name+": counted", fmt.Sprint(s.Open, s.UserSent == 1, s.PingsRefused == 1), fmt.Sprint(1, name[0] == 'S', name == "TestPath"))
+		want(t, name+": Open", s.Open, 1)
+		want(t, name+": UserSent is 1", s.UserSent == 1, name[0] == 'S')
+		want(t, name+": PingsRefused is 1", s.PingsRefused == 1, name == "TestPath")
 		n.HandleFailure(now, dial.Exchange, errors.New("failed"))
 		s = n.Stats()
-		want(t, name+": failure", fmt.Sprint(s.Open, s.StreamFailures, s.PushPullFailures == 0, len(takeEffects(n))), fmt.Sprint(0, 1, name[0] == 'S' || name == "TestPath", 1))
+		want(t, name+": Open after the failure", s.Open, 0)
+		want(t, name+": StreamFailures", s.StreamFailures, 1)
+		want(t, name+": PushPullFailures is 0", s.PushPullFailures == 0, name[0] == 'S' || name == "TestPath")
+		want(t, name+": effects of the failure", len(takeEffects(n)), 1)
 	}
 }
 
@@ -72,7 +79,8 @@ func TestStateIsNotTheReplyToAnotherRequest(t *testing.T) {
 		n := newPair(t, func(*Config) {})
 		streamCommands(n, epoch)[name]()
 		err := n.HandleState(epoch, takeEffects(n)[0].Exchange, clusterState(5))
-		want(t, name, fmt.Sprint(errors.Is(err, ErrReply), n.Stats().Alive), "true 2")
+		want(t, name+": ErrReply", errors.Is(err, ErrReply), true)
+		want(t, name+": Alive", n.Stats().Alive, 2)
 	}
 }
 
@@ -83,7 +91,8 @@ func TestUserStreamsAreBoundedAndNotEmpty(t *testing.T) {
 		want(t, "error", n.HandleStream(epoch, Accepted(1), nonMember, AppendUserStream(nil, []byte(payload))), nil)
 		want(t, "effects", len(takeEffects(n)), 1+len(payload))
 	}
-	want(t, "counters", fmt.Sprint(n.Stats().StreamsServed, n.Stats().UserReceived), "2 1")
+	want(t, "StreamsServed", n.Stats().StreamsServed, 2)
+	want(t, "UserReceived", n.Stats().UserReceived, 1)
 }
 
 func TestAnyTrafficShowsThatTheNetworkWorks(t *testing.T) {
@@ -110,7 +119,9 @@ func TestAnyTrafficShowsThatTheNetworkWorks(t *testing.T) {
 			takeEffects(n)
 		}
 		absent := what[:3] == "no:"
-		want(t, what, fmt.Sprint(n.Stats().Absences == 1, n.IsUnconfirmed("m1"), !n.CanRepairRanges()), fmt.Sprint(absent, absent, absent))
+		want(t, what+": Absences is 1", n.Stats().Absences == 1, absent)
+		want(t, what+": IsUnconfirmed", n.IsUnconfirmed("m1"), absent)
+		want(t, what+": CanRepairRanges", n.CanRepairRanges(), !absent)
 	}
 }
 
@@ -124,7 +135,8 @@ func TestEachMalformedMessageIsCountedOnce(t *testing.T) {
 	}
 	streamCommands(n, epoch)["SendUserRequest"]()
 	err := n.HandleReply(epoch, takeEffects(n)[0].Exchange, []byte{byte(TypeError)})
-	want(t, "malformed error message", fmt.Sprint(errors.Is(err, ErrShort), n.Stats().Malformed), "true 8")
+	want(t, "ErrShort for a malformed error message", errors.Is(err, ErrShort), true)
+	want(t, "Malformed", n.Stats().Malformed, 8)
 }
 
 func TestNodeKeepsItsOwnCopyOfAllowedNetworks(t *testing.T) {
@@ -146,7 +158,13 @@ func TestStatsShowWhatIsInProgress(t *testing.T) {
 	handleMessage(t, n, epoch, suspectOf("self", 1, "m2"))
 	handleMessage(t, n, epoch, AppendIndirectPing(nil, &IndirectPing{Target: bigAddr(1), Node: []byte("m1")}))
 	s := n.Stats()
-	want(t, "state", fmt.Sprint(s.Alive, s.Suspect, s.Health, s.Strangers, s.Queued, s.Suspicions, s.Serving), "1 1 1 1 2 1 1")
+	want(t, "Alive", s.Alive, 1)
+	want(t, "Suspect", s.Suspect, 1)
+	want(t, "Health", s.Health, 1)
+	want(t, "Strangers", s.Strangers, 1)
+	want(t, "Queued", s.Queued, 2)
+	want(t, "Suspicions", s.Suspicions, 1)
+	want(t, "Serving", s.Serving, 1)
 }
 
 func TestAddressOfALeavingMemberStays(t *testing.T) {

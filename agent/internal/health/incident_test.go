@@ -164,7 +164,8 @@ func TestOutageIsAServiceThatGoesDownWithoutADrain(t *testing.T) {
 					ages[tag] = time.Since(since)
 				}
 			}
-			testutil.Want(t, step.tags, fmt.Sprint(ages, s.Outages("a")), "map["+step.ages+"] map["+step.outages+"]")
+			testutil.Want(t, step.tags+": ages", fmt.Sprint(ages), "map["+step.ages+"]")
+			testutil.Want(t, step.tags+": outages", fmt.Sprint(s.Outages("a")), "map["+step.outages+"]")
 		}
 		time.Sleep(diag.OutagesAge)
 		testutil.Want(t, "later", fmt.Sprint(s.Outages("a")), "map[db:1 web:1]")

@@ -31,7 +31,8 @@ func TestComparisonSurvivesEncoding(t *testing.T) {
 		t.Errorf("got %+v and %v, want %+v", got, err, q)
 	}
 	got, err := DecodeCompare([]byte("\x41\x81\xa4Node\x92\xcc\x61\xcc\x62"))
-	testutil.Want(t, "name as a list of numbers", fmt.Sprint(got.Node, err), "ab<nil>")
+	testutil.Require(t, err)
+	testutil.Want(t, "name as a list of numbers", got.Node, "ab")
 }
 
 func TestElementsOfAMessageAreBounded(t *testing.T) {
@@ -50,7 +51,10 @@ func TestOnlySlotsWithContentAreKept(t *testing.T) {
 		"\x81\xa6Events\x91\x84\xa2CC\xc3\xa3Age\x01\xa6MinAge\x02\xa6MaxAge\x03"
 	d := NewDecoder("test", 1, []byte("\x01\x80"+slots), nil)
 	got := d.Slots()
-	testutil.Want(t, "slots", fmt.Sprint(len(got), PeerTime(got), got[3].Events, d.Err()), "4 9 [{ [] true 1 2 3}] <nil>")
+	testutil.Require(t, d.Err())
+	testutil.Want(t, "slots", len(got), 4)
+	testutil.Want(t, "PeerTime", PeerTime(got), 9)
+	testutil.Want(t, "events", fmt.Sprint(got[3].Events), "[{ [] true 1 2 3}]")
 	d = NewDecoder("test", 1, []byte("\x01\x80"+slots[:len(slots)-1]), nil)
 	testutil.Want(t, "truncated slots", len(d.Slots()), 0)
 }

@@ -203,8 +203,6 @@ var logChecks = []check{
 			p.send(a, message(typeAlive, x))
 			a.awaitStatus("x", "alive")
 			p.send(a, message(typeDead, failureReport{1, "x", "p1"}))
-			m, _ := a.member("x")
-			_ = m
 			a.awaitOutput("[INFO] serf: EventMemberFailed: x ")
 			a.awaitOutput("[INFO] serf: attempting reconnect to x ")
 		}},
@@ -250,9 +248,8 @@ var joinFlagChecks = []check{
 			ip := freeAddress()
 			a := t.agent("-retry-join="+ip, "-retry-interval=1s")
 			a.awaitOutput("retrying in 1s")
-			p := t.peerAt("p1", ip)
+			t.peerAt("p1", ip)
 			a.awaitOutput("[INFO] agent: Join completed. Synced with 1 initial agents\n")
-			_ = p
 		}},
 	{"7", "retry-max", dropIn, inStartJoins,
 		`With -retry-max=1, the agent logs "maximum retry join attempts made" after two attempts, and exits with 1.`, func(t *trial) {

@@ -274,7 +274,9 @@ var conflictChecks = []check{
 			p.awaitHandled(a, 6, 100)
 			t.timed(func() { // the name of a failed member may be free
 				v = claimant.askVote(a, 8, "x")
-				t.equal("address and tags", fmt.Sprint(net.IP(v.Addr), v.Port, v.Tags), fmt.Sprint(net.IP(x.Addr), x.Port, map[string]string{"k": "v"}))
+				t.equal("Addr", net.IP(v.Addr).String(), net.IP(x.Addr).String())
+				t.equal("Port", v.Port, x.Port)
+				t.equal("Tags", v.Tags, map[string]string{"k": "v"})
 			})
 		}},
 	{"13", "vote-about-a-non-member", wire, inInternal,
@@ -304,7 +306,9 @@ var conflictChecks = []check{
 			q, _ := p.awaitQuery("_serf_conflict")
 			a.exitExpected = true // it may give up its name without a vote
 			t.equal("payload", string(q.Payload), a.Node)
-			t.equal("SourceNode, Addr and Port", fmt.Sprint(q.SourceNode, net.IP(q.Addr), q.Port), fmt.Sprint(a.Node, net.IP(own.Addr), own.Port))
+			t.equal("SourceNode", q.SourceNode, a.Node)
+			t.equal("Addr", net.IP(q.Addr).String(), net.IP(own.Addr).String())
+			t.equal("Port", q.Port, own.Port)
 			t.expect(q.LTime >= 1002, "an LTime of at least 1002", q.LTime)
 			t.expect(q.Timeout >= int64(time.Second) && q.Timeout <= int64(time.Minute), "a Timeout of 1 to 60 s, in nanoseconds", q.Timeout)
 			n, _ := a.table().node(a.Node)

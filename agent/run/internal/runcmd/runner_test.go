@@ -196,5 +196,6 @@ func TestOutcomesTellWhetherAScriptMayHaveRun(t *testing.T) {
 			succeeded = append(succeeded, o)
 		}
 	}
-	testutil.Want(t, "outcomes", fmt.Sprint(started, succeeded), "[ok failed unhealthy unknown] [ok ready]")
+	testutil.Want(t, "started", fmt.Sprint(started), "[ok failed unhealthy unknown]")
+	testutil.Want(t, "succeeded", fmt.Sprint(succeeded), "[ok ready]")
 }

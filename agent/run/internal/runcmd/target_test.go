@@ -137,7 +137,8 @@ func TestPollIsNotHeldBeyondTheTimeout(t *testing.T) {
 		c.Timeout = 7 * time.Second
 		c.want(8*time.Second, "n1 unknown: still running after 7s")
 		polls := c.sent(wire.StepWait)
-		testutil.Want(t, "holds", fmt.Sprint(polls[0].Hold, polls[1].Hold), "5s 3s")
+		testutil.Want(t, "first hold", polls[0].Hold, 5*time.Second)
+		testutil.Want(t, "second hold", polls[1].Hold, 3*time.Second)
 	})
 }
 

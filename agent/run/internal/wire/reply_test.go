@@ -2,7 +2,6 @@ package wire
 
 import (
 	"bytes"
-	"fmt"
 	"math"
 	"testing"
 
@@ -43,5 +42,6 @@ func TestOutputAtAnImpossibleOffsetIsIgnored(t *testing.T) {
 			t.Errorf("at %d: got %q after %d missing bytes", offset, added, missing)
 		}
 	}
-	testutil.Want(t, "output", fmt.Sprint(string(o.End), o.Omitted()), "abc0")
+	testutil.Want(t, "output", string(o.End), "abc")
+	testutil.Want(t, "omitted", o.Omitted(), 0)
 }
