@@ -22,7 +22,7 @@ import (
 func TestLibraryAcceptsAddressesOfPackageNet(t *testing.T) {
 	resolve := func(text string) netip.AddrPort {
 		addr, err := net.ResolveTCPAddr("tcp", text)
-		must(t, err)
+		testutil.Require(t, err)
 		return addr.AddrPort()
 	}
 	online, offline := process.NewHost(t), process.NewHost(t)

@@ -31,7 +31,7 @@ const serviceCommand = "serf agent -config-dir=/etc/serf"
 func findExamples(t *testing.T) (examples []example) {
 	keys := testutil.ConfigKeys(t, root)
 	for _, top := range []string{"README.md", "docs", "cmd/serf/dist"} {
-		must(t, filepath.WalkDir(root+top, func(path string, entry fs.DirEntry, err error) error {
+		testutil.Require(t, filepath.WalkDir(root+top, func(path string, entry fs.DirEntry, err error) error {
 			switch {
 			case err != nil:
 				return err

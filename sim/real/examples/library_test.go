@@ -25,7 +25,7 @@ import (
 // firstProgram returns the first program of the library's page.
 func firstProgram(t *testing.T) string {
 	page, err := os.ReadFile(root + "docs/library.md")
-	must(t, err)
+	testutil.Require(t, err)
 	_, program, _ := strings.Cut(string(page), "```go\n")
 	program, _, _ = strings.Cut(program, "```")
 	return program
@@ -37,10 +37,10 @@ func TestFirstProgramIsShortAndInThePackageComment(t *testing.T) {
 		t.Errorf("the program has %d lines, want at most 45", n)
 	}
 	formatted, err := format.Source([]byte(program))
-	must(t, err)
+	testutil.Require(t, err)
 	testutil.Want(t, "the formatted program", string(formatted), program)
 	comment, err := os.ReadFile(root + "agent/doc.go")
-	must(t, err)
+	testutil.Require(t, err)
 	_, body, _ := strings.Cut(strings.TrimSuffix(program, "\n}\n"), "func main() {")
 	if !strings.Contains(string(comment), strings.ReplaceAll(body, "\n", "\n//")+"\n//\n") {
 		t.Errorf("agent/doc.go does not show these lines:%s", body)
@@ -50,7 +50,7 @@ func TestFirstProgramIsShortAndInThePackageComment(t *testing.T) {
 // buildFirstProgram builds the program in a module of its own, and returns its path.
 func buildFirstProgram(t *testing.T) string {
 	checkout, err := filepath.Abs(root)
-	must(t, err)
+	testutil.Require(t, err)
 	dir := t.TempDir()
 	testutil.WriteFile(t, dir+"/main.go", firstProgram(t))
 	build := exec.Command("sh", "-ec", `go mod init example.org/member
@@ -106,7 +106,7 @@ func (s *site) start(h *process.Host, name string) *instance {
 	cmd.Stdout, cmd.Stderr = &p.lists, &p.log
 	var err error
 	p.Process, err = process.Start(cmd)
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	s.t.Cleanup(p.Kill)
 	return p
 }
@@ -159,7 +159,7 @@ func (n hostTransport) Dial(ctx context.Context, to netip.AddrPort) (conn net.Co
 func (s *site) startMembers(n int) (members []*library.Agent, names []string) {
 	for i := range n {
 		cfg, tr := library.Default(fmt.Sprintf("m%03d", i)), hostTransport{host: s.seed}
-		must(s.t, s.seed.Do(func() (err error) {
+		testutil.Require(s.t, s.seed.Do(func() (err error) {
 			tr.Net, err = transport.Listen(transport.Config{
 				Bind: netip.AddrPortFrom(netip.MustParseAddr(s.seed.Addr), uint16(library.DefaultPort+i)),
 			})
@@ -167,10 +167,10 @@ func (s *site) startMembers(n int) (members []*library.Agent, names []string) {
 		}))
 		cfg.Transport = tr
 		a, err := library.Start(cfg)
-		must(s.t, err)
+		testutil.Require(s.t, err)
 		s.t.Cleanup(func() { _ = a.Shutdown() })
 		_, err = a.JoinRetry(s.t.Context(), []string{s.seed.Addr + ":7946"}, 0, library.RetryAttempts(3))
-		must(s.t, err)
+		testutil.Require(s.t, err)
 		members, names = append(members, a), append(names, a.Name())
 	}
 	return members, names

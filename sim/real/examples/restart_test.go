@@ -17,13 +17,6 @@ import (
 
 func TestMain(m *testing.M) { process.Suite{Parallel: 8, Isolated: true}.Main(m.Run) }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // hostAddr is the address that the manual gives the host of its reader.
 const hostAddr = "10.0.0.5"
 
@@ -57,9 +50,9 @@ type host struct {
 
 func newHost(t *testing.T, inputs string) *host {
 	dir, err := os.MkdirTemp("", "example") // t.TempDir is too long for sockets
-	must(t, err)
+	testutil.Require(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	must(t, exec.Command("cp", "-a", inputs+"/.", dir).Run())
+	testutil.Require(t, exec.Command("cp", "-a", inputs+"/.", dir).Run())
 	h := &host{process.NewHost(t), t, dir}
 	h.IP("link add eth0 type veth peer name eth1", "addr add "+hostAddr+"/24 dev eth0", "link set eth0 up", "link set eth1 up")
 	return h
@@ -91,14 +84,14 @@ type agent struct {
 
 func (h *host) start(line string) *agent {
 	socket, err := os.MkdirTemp(h.dir, "")
-	must(h.t, err)
+	testutil.Require(h.t, err)
 	a := &agent{t: h.t}
 	a.notifications, err = net.ListenPacket("unixgram", socket+"/notify")
-	must(h.t, err)
+	testutil.Require(h.t, err)
 	cmd := h.command(line)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Env, "NOTIFY_SOCKET="+socket+"/notify"), &a.output, &a.output
 	a.Process, err = process.Start(cmd)
-	must(h.t, err)
+	testutil.Require(h.t, err)
 	h.t.Cleanup(func() { a.Kill(); _ = a.notifications.Close() })
 	a.awaitReady()
 	return a
@@ -117,7 +110,7 @@ func (a *agent) awaitReady() {
 }
 
 func (a *agent) reloadAndStop() {
-	must(a.t, a.Signal(syscall.SIGHUP))
+	testutil.Require(a.t, a.Signal(syscall.SIGHUP))
 	a.awaitReady()
 	status, err := a.Stop(os.Interrupt, process.Timeout)
 	output := a.output.String()
@@ -129,7 +122,7 @@ func (a *agent) reloadAndStop() {
 
 func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 	defaults, err := os.ReadFile(root + "cmd/serf/dist/defaults.json")
-	must(t, err)
+	testutil.Require(t, err)
 	create := exec.Command("sh", "-ec", createInputs, process.Ours)
 	create.Dir = t.TempDir()
 	if output, err := create.CombinedOutput(); err != nil {
@@ -155,7 +148,7 @@ func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 			}
 			first := h.start(e.command)
 			if strings.Contains(e.config, "tags_file") { // only a change creates it
-				must(t, h.command("serf tags -set a=b").Run())
+				testutil.Require(t, h.command("serf tags -set a=b").Run())
 			}
 			first.reloadAndStop()
 			h.start(e.command).reloadAndStop()

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // awaitCheck waits until serf info shows a state that matches pattern for a check.
@@ -60,7 +61,7 @@ func TestChecksReachNginxBehindNAT(t *testing.T) {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stderr = os.Stderr
 	nginx, err := process.Start(cmd)
-	must(t, err)
+	testutil.Require(t, err)
 	t.Cleanup(nginx.Kill)
 
 	flags := []string{"-advertise=" + router.Addr, "-check-interval=1s"}
@@ -89,7 +90,7 @@ func TestHungServiceDoesNotDelayItsAgent(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, process.NewCluster(t))
 	hung, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	testutil.Require(t, err)
 	defer hung.Close()
 	other := s.Start(1, process.Ours)[0]
 	a := s.Start(1, process.Ours, "-check-interval=1h", "-tag=port_http=80", "-check=http=http://"+hung.Addr().String(),
@@ -105,7 +106,7 @@ func TestDrainedServiceLeavesDNSWithoutAnAlert(t *testing.T) {
 	s := newSite(t, process.NewCluster(t))
 	subnet := process.LoopbackSubnet(t)
 	free, err := process.FreeAddresses(subnet+".1", 1)
-	must(t, err)
+	testutil.Require(t, err)
 	a := s.Start(1, process.Ours, "-http-addr="+free[0], "-dns-addr="+subnet+".1:7353", "-tags-file="+s.path("tags"), "-check-interval=1s",
 		"-check=web.eu=exec:test ! -e "+s.path("stopped"))[0]
 	theirs := s.Start(1, process.Theirs)[0]
@@ -127,7 +128,7 @@ func TestDrainedServiceLeavesDNSWithoutAnAlert(t *testing.T) {
 	want(false)
 
 	a.Kill()
-	must(t, os.Remove(s.path("stopped")))
+	testutil.Require(t, os.Remove(s.path("stopped")))
 	s.Join(a)
 	s.AwaitAgreement()
 	s.awaitCheck(a, "web.eu", `drained: disk \(up\)`)
@@ -140,7 +141,7 @@ func TestHungDeployRaisesTheAlertOfItsService(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, process.NewCluster(t))
 	free, err := process.FreeAddresses(process.LoopbackSubnet(t)+".1", 1)
-	must(t, err)
+	testutil.Require(t, err)
 	a := s.Start(1, process.Ours, "-http-addr="+free[0], "-tag=port_http=80", "-check-interval=1s",
 		"-check=http=exec:test ! -e "+s.path("stopped"),
 		"-event-handler=query:deploy="+s.script("deploy", "touch "+s.path("stopped")+"\n"+untilReleased))[0]

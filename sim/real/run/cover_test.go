@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 func TestDoubtfulViewSelectsOnlyByNode(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, process.NewCluster(t))
 	silent, err := process.FreeAddresses(process.LoopbackSubnet(t)+".1", 1)
-	must(t, err)
+	testutil.Require(t, err)
 	s.Start(1, process.Ours, s.signed("-tag=role=web", "-retry-join="+silent[0])...)
 	for _, selection := range []string{"-all", "-tag=role=web", "-name=n1", "-all -status=alive"} {
 		s.run(1, args(selection+" sh"), `Error retrieving members: joining: .*`, `hint: .* -node can select only those in serf members`)
@@ -59,9 +60,9 @@ func TestFollowAndStopOfEndlessScript(t *testing.T) {
 	const script = "echo step1; tail -f starts >/dev/null"
 	p, out, wait := s.background(args("-all -follow sh", script)...)
 	s.await("the output has arrived", func() bool { return strings.Count(out.String(), "| step1") == 2 })
-	must(t, p.Signal(os.Interrupt))
+	testutil.Require(t, p.Signal(os.Interrupt))
 	s.await("the command stops", func() bool { return strings.Contains(out.String(), "Starting no more scripts") })
-	must(t, p.Signal(os.Interrupt))
+	testutil.Require(t, p.Signal(os.Interrupt))
 	wait(2, `n2 > started`, `n2 \| step1`, `unknown      n2  the command was interrupted`)
 	s.run(0, stopCommand(out.String()), `ok           n2 .* stopped 1 script`)
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // newServers returns a site with the member ci and the servers web1 to webN. The service of a
@@ -89,13 +90,13 @@ func TestDrainEndsWithTheAgent(t *testing.T) {
 func TestDrainNeedsNoDisk(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, process.NewCluster(t))
-	must(t, os.Mkdir(s.path("state"), 0o700))
+	testutil.Require(t, os.Mkdir(s.path("state"), 0o700))
 	s.write("state/tags", `{"role": "web", "port_http": "80"}`)
 	s.Add(process.Ours, "-node=ci")
 	s.Add(process.Ours, s.signed("-node=web1", "-tags-file="+s.path("state/tags"), "-check=http=exec:true")...)
 	s.Join(s.Agents...)
 	s.AwaitAgreement()
-	must(t, os.RemoveAll(s.path("state")))
+	testutil.Require(t, os.RemoveAll(s.path("state")))
 	s.write("state", "") // each write of the tags fails from now on
 	_, _, wait := s.background(args(rolling+"-drain=1ms -wait-healthy=1m -healthy-for=0 sh", untilReleased)...)
 	s.awaitDown("web1")
@@ -140,15 +141,15 @@ func TestHungServiceIsNotOKAfterAnInterruption(t *testing.T) {
 	const hangsWeb1 = "[ $SERF_SELF_NAME = web1 ] || { touch hangs; until [ -e hung -o ! -e starts ]; do sleep 0.05; done; sleep 3; }"
 	p, out, wait := s.background(args(rolling+"-wait-healthy=1m -healthy-for=0 sh", hangsWeb1)...)
 	s.awaitText(out, "ok           web2")
-	must(t, p.Signal(syscall.SIGTERM))
+	testutil.Require(t, p.Signal(syscall.SIGTERM))
 	wait(2, `unknown +web1 +was ok, but then: the run ended before .*: check http: has not passed again`)
 }
 
 func TestInterruptedWaitForADrainedMemberIsUnknown(t *testing.T) {
 	t.Parallel()
 	for name, interrupt := range map[string]func(*site, *process.Process){
-		"SIGINT":     func(s *site, p *process.Process) { must(s.t, p.Signal(syscall.SIGINT)) },
-		"SIGTERM":    func(s *site, p *process.Process) { must(s.t, p.Signal(syscall.SIGTERM)) },
+		"SIGINT":     func(s *site, p *process.Process) { testutil.Require(s.t, p.Signal(syscall.SIGINT)) },
+		"SIGTERM":    func(s *site, p *process.Process) { testutil.Require(s.t, p.Signal(syscall.SIGTERM)) },
 		"lost agent": func(s *site, _ *process.Process) { s.Agents[0].Kill() },
 	} {
 		t.Run(name, func(t *testing.T) {

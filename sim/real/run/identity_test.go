@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // A CI job has its key in a variable, and passes that instead of a path.
@@ -21,14 +22,14 @@ func TestKeyInPlaceOfItsPathIsNotShown(t *testing.T) {
 	s.Join(a)
 	s.awaitServing(1)
 	key := s.read(".ssh/id_ed25519")
-	must(t, os.Remove(s.path(".ssh/id_ed25519")))
+	testutil.Require(t, os.Remove(s.path(".ssh/id_ed25519")))
 	encoded := base64.StdEncoding.EncodeToString([]byte(key))
 	serf := func(line string, env []string, flags ...string) process.Result {
 		words := args(line)
 		cmd := a.Command(t.Context(), words[0], slices.Concat(flags, words[1:])...)
 		cmd.Dir, cmd.Env = s.dir, slices.Concat(s.env, env)
 		r, err := process.Run(cmd)
-		must(t, err)
+		testutil.Require(t, err)
 		for _, part := range []string{strings.Split(key, "\n")[2], encoded[100:140]} {
 			if strings.Contains(r.Stdout+r.Stderr+a.Log(), part) {
 				t.Errorf("serf %s shows the key:\n%s%s", line, r.Stdout, r.Stderr)

@@ -31,17 +31,10 @@ type site struct {
 func newSite(t testing.TB, c *process.Cluster) *site {
 	s := &site{Cluster: c, t: t, dir: t.TempDir()}
 	s.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "USER=alice"}
-	must(t, os.Mkdir(s.path(".ssh"), 0o700))
+	testutil.Require(t, os.Mkdir(s.path(".ssh"), 0o700))
 	s.write("starts", "")
 	s.write("allowed", "alice "+s.newKey(".ssh/id_ed25519", "-t", "ed25519"))
 	return s
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (s *site) path(name string) string    { return filepath.Join(s.dir, name) }
@@ -49,7 +42,7 @@ func (s *site) write(name, content string) { testutil.WriteFile(s.t, s.path(name
 
 func (s *site) read(name string) string {
 	content, err := os.ReadFile(s.path(name))
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	return string(content)
 }
 
@@ -92,7 +85,7 @@ func (s *site) command(args ...string) *exec.Cmd {
 func (s *site) run(status int, args []string, patterns ...string) string {
 	s.t.Helper()
 	r, err := process.Run(s.command(args...))
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	s.check(r.Status, status, r.Stdout+r.Stderr, patterns...)
 	return r.Stdout
 }
@@ -119,12 +112,12 @@ func (s *site) background(args ...string) (p *process.Process, out *process.Outp
 	cmd, out := s.command(args...), new(process.Output)
 	cmd.Stdout, cmd.Stderr = out, out
 	p, err := process.Start(cmd)
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	s.t.Cleanup(p.Kill)
 	return p, out, func(want int, patterns ...string) {
 		s.t.Helper()
 		status, err := p.Wait(process.Timeout)
-		must(s.t, err)
+		testutil.Require(s.t, err)
 		s.check(status, want, out.String(), patterns...)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 func TestEveryOutcome(t *testing.T) {
@@ -88,7 +89,7 @@ func decodeLines(t *testing.T, output string) map[string]map[string]any {
 	results := make(map[string]map[string]any)
 	for line := range strings.Lines(output) {
 		var r map[string]any
-		must(t, json.Unmarshal([]byte(line), &r))
+		testutil.Require(t, json.Unmarshal([]byte(line), &r))
 		results[r["member"].(string)] = r
 	}
 	return results
@@ -131,16 +132,16 @@ func TestEndsWhileScriptRuns(t *testing.T) {
 		want string
 	}{
 		"Ctrl-C": {func(s *site, p *process.Process, awaitStop func()) {
-			must(s.t, p.Signal(os.Interrupt))
+			testutil.Require(s.t, p.Signal(os.Interrupt))
 			awaitStop()
 			s.release()
 		}, `ok           n2 .*`},
 		"Ctrl-C twice": {func(s *site, p *process.Process, awaitStop func()) {
-			must(s.t, p.Signal(os.Interrupt))
+			testutil.Require(s.t, p.Signal(os.Interrupt))
 			awaitStop()
-			must(s.t, p.Signal(os.Interrupt))
+			testutil.Require(s.t, p.Signal(os.Interrupt))
 		}, `unknown      n2  the command was interrupted`},
-		"SIGTERM": {func(s *site, p *process.Process, _ func()) { must(s.t, p.Signal(syscall.SIGTERM)) },
+		"SIGTERM": {func(s *site, p *process.Process, _ func()) { testutil.Require(s.t, p.Signal(syscall.SIGTERM)) },
 			`unknown      n2  the command was interrupted`},
 		"own agent": {func(s *site, _ *process.Process, _ func()) { s.Agents[0].Kill() },
 			`unknown      n2  lost the connection to the agent`},
@@ -171,10 +172,10 @@ func TestEndlessOutputDoesNotGrowAgent(t *testing.T) {
 	a := s.Start(2, process.Ours, s.signed()...)[1]
 	s.run(0, args("-node=n2 sh"))
 	before, err := a.MemoryKiB("VmHWM")
-	must(t, err)
+	testutil.Require(t, err)
 	r := decodeLines(t, s.run(0, args("-node=n2 -format=json sh", "head -c 1073741824 /dev/zero")))["n2"]
 	after, err := a.MemoryKiB("VmHWM")
-	must(t, err)
+	testutil.Require(t, err)
 	t.Logf("peak memory: %d KiB before, %d KiB after", before, after)
 	if after > before+8<<10 || r["omitted_bytes"] != float64(1<<30-64<<10) || len(r["output"].(string)) != 64<<10 {
 		t.Errorf("omitted %v bytes; grew by %d KiB", r["omitted_bytes"], after-before)

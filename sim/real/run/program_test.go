@@ -24,7 +24,7 @@ func (s *site) script(name, text string) string {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	s.write(name, fmt.Sprintf("#!/bin/sh\ncd '%s'\n%s\n", s.dir, text))
-	must(s.t, os.Chmod(s.path(name), 0o755))
+	testutil.Require(s.t, os.Chmod(s.path(name), 0o755))
 	return s.path(name)
 }
 
@@ -43,9 +43,9 @@ func (s *site) running(file string) (started, running int) {
 // newSudoSite returns a site whose directory all users can use.
 func newSudoSite(t *testing.T) *site {
 	dir, err := os.MkdirTemp("", "sudo")
-	must(t, err)
+	testutil.Require(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	must(t, os.Chmod(dir, 0o777|os.ModeSticky))
+	testutil.Require(t, os.Chmod(dir, 0o777|os.ModeSticky))
 	s := &site{Cluster: process.NewCluster(t), t: t, dir: dir, env: []string{"PATH=" + os.Getenv("PATH")}}
 	s.write("starts", "")
 	return s
@@ -98,7 +98,7 @@ func TestStopUnderSudoEndsTheScriptOrNamesItsRest(t *testing.T) {
 	plain, obeys, ignores := waits("plain", ""), waits("obeys", ""), waits("ignores", "trap '' TERM; ")
 	const manual = "../../../docs/reference/handlers.md"
 	page, err := os.ReadFile(manual)
-	must(t, err)
+	testutil.Require(t, err)
 	handler, rule := regexp.MustCompile(`query:purge=sudo [^"]*`).Find(page), testutil.ManualExample(t, manual, "_serf ALL=")
 	flags := []string{"-event-handler=query:plain=sudo -n " + plain}
 	for _, script := range []string{obeys, ignores} {
@@ -183,7 +183,7 @@ func TestChecksAndListsLeaveNoProcesses(t *testing.T) {
 	s.release()
 	s.awaitCheck(a, "stuck", "up")
 	_, err := a.Stop(os.Interrupt, process.Timeout)
-	must(t, err)
+	testutil.Require(t, err)
 	for name := range checks {
 		if _, running := s.running(name + ".pids"); running > 0 {
 			t.Errorf("%d processes of %s have survived the agent", running, name)
@@ -197,7 +197,7 @@ func TestListThatCannotBeKilledDoesNotBlockTheExit(t *testing.T) {
 	a := s.startWithSudo("-retry-join=exec:sudo -n " + s.script("list", "trap '' TERM; echo $$ >> list.pids; "+untilReleased))
 	s.await("the program runs", func() bool { _, running := s.running("list.pids"); return running == 1 })
 	_, err := a.Stop(os.Interrupt, process.Timeout)
-	must(t, err)
+	testutil.Require(t, err)
 	s.release()
 	s.await("the program has exited", func() bool { _, running := s.running("list.pids"); return running == 0 })
 }
@@ -211,7 +211,7 @@ func TestHintSelectsAnyNameInAnyShell(t *testing.T) {
 		s.Start(1, process.Ours, "-node="+name)
 	}
 	r, err := process.Run(s.command("-all", "-batch=5", "-keep-going", "x"))
-	must(t, err)
+	testutil.Require(t, err)
 	s.check(r.Status, 2, r.Stdout+r.Stderr, `hint: to repeat the others, .*`)
 	_, flags, _ := strings.Cut(r.Stderr, "select them with ")
 	flags, _, _ = strings.Cut(flags, "\n")
@@ -230,7 +230,7 @@ func TestFaultsOfKeysAreNamed(t *testing.T) {
 	s := newSite(t, process.NewCluster(t))
 	a := s.Start(1, process.Ours, s.signed()...)[0]
 	key, public := s.read(".ssh/id_ed25519"), s.read(".ssh/id_ed25519.pub")
-	must(t, os.Remove(s.path(".ssh/id_ed25519.pub")))
+	testutil.Require(t, os.Remove(s.path(".ssh/id_ed25519.pub")))
 	s.run(0, args("-all sh"), `Signed by alice .*`)
 
 	for _, c := range [][2]string{
@@ -238,7 +238,7 @@ func TestFaultsOfKeysAreNamed(t *testing.T) {
 		{strings.ReplaceAll(key, "\n", " "), "the file is not a key that OpenSSH can read; .*"},
 		{strings.TrimSpace(key), "the file does not end with a newline; add one with: echo >> ci.key"},
 	} {
-		must(t, os.WriteFile(s.path("ci.key"), []byte(c[0]), 0o600))
+		testutil.Require(t, os.WriteFile(s.path("ci.key"), []byte(c[0]), 0o600))
 		s.run(1, args("-all -i ci.key sh"), "Error signing with ci.key: "+c[1])
 	}
 	s.tool("sh", "-c", "echo >> ci.key")
@@ -250,12 +250,12 @@ func TestFaultsOfKeysAreNamed(t *testing.T) {
 	s.run(1, args("-all -i ci.key sh"), `denied +n1 +key is not allowed: line 1 of allowed_signers_file `+git, `hint: to allow the key.*`)
 	s.run(1, args("-all -i bob sh"), `denied +n1 +key is not allowed: line 2 of allowed_signers_file expired at 2020-01-01 .*`)
 	a.AwaitLog(t, "expired at 2020-01-01")
-	must(t, os.Remove(s.path("pem.pub")))
+	testutil.Require(t, os.Remove(s.path("pem.pub")))
 	s.run(1, args("-all -i pem sh"), `Error signing with pem: .* create it with: ssh-keygen -y -f pem > pem.pub`)
 	s.tool("sh", "-c", "ssh-keygen -y -f pem > pem.pub")
 	s.run(0, args("-all -i pem sh"), `Signed by carol .*`)
 	r, err := process.Run(exec.Command(process.Ours, append(args("agent -validate -bind=127.0.0.1"), s.signed()...)...))
-	must(t, err)
+	testutil.Require(t, err)
 	s.check(r.Status, 0, r.Stdout, `.*allowed:1: alice may run nothing: the line `+git, `.*allowed:3: carol may run sh`)
 }
 
@@ -264,7 +264,7 @@ func TestKeyInAFileSignsWhileSSHAgentIsHung(t *testing.T) {
 	s := newSite(t, process.NewCluster(t))
 	s.Start(1, process.Ours, s.signed("-handler-concurrency=2")...)
 	hung, err := net.Listen("unix", s.path("sock"))
-	must(t, err)
+	testutil.Require(t, err)
 	defer hung.Close()
 	s.env = append(s.env, "SSH_AUTH_SOCK="+s.path("sock"))
 	_, _, wait := s.background(args("-all -i .ssh/id_ed25519 sh")...)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // newReleaseSite starts n servers in a network namespace of their own. If they have a handler, it
@@ -48,9 +49,9 @@ func (s *site) releaseVersion(words string) {
 // sentBytes returns the traffic of a site from newReleaseSite so far, with all headers.
 func (s *site) sentBytes() int {
 	devices, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", s.Agents[0].PID()))
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	n, err := process.ProcField(string(devices), "lo:")
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	return n
 }
 
@@ -81,7 +82,7 @@ func BenchmarkReleaseCatchUp(b *testing.B) {
 	for i := 2; b.Loop(); i++ {
 		away.MustRun(b, "leave")
 		_, err := away.Wait(process.Timeout)
-		must(b, err)
+		testutil.Require(b, err)
 		version := fmt.Sprint("v", i)
 		s.releaseVersion("-drain=1ms -healthy-for=0 " + version)
 		start := time.Now()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 func TestThirtyMembersWithPacketLoss(t *testing.T) {
@@ -77,11 +78,11 @@ func BenchmarkSixtyAgents(b *testing.B) {
 // cpuTime returns the processor time of all agents and of finished commands, without scripts.
 func (s *site) cpuTime() time.Duration {
 	var commands syscall.Rusage
-	must(s.t, syscall.Getrusage(syscall.RUSAGE_CHILDREN, &commands))
+	testutil.Require(s.t, syscall.Getrusage(syscall.RUSAGE_CHILDREN, &commands))
 	sum := time.Duration(commands.Utime.Nano() + commands.Stime.Nano())
 	for _, a := range s.Agents {
 		d, err := a.CPUTime()
-		must(s.t, err)
+		testutil.Require(s.t, err)
 		sum += d
 	}
 	return sum

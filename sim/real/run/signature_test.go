@@ -17,14 +17,15 @@ import (
 	"serf/agent/rpc"
 	"serf/eventbus"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // startSSHAgent starts an ssh-agent for the commands of s.
 func (s *site) startSSHAgent() {
 	dir, err := os.MkdirTemp("", "ssh") // the path of a socket must be short
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	p, err := process.Start(exec.Command("ssh-agent", "-D", "-a", dir+"/sock"))
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	s.t.Cleanup(func() {
 		p.Kill()
 		_ = os.RemoveAll(dir)
@@ -51,7 +52,7 @@ func TestKeysInFilesAndInSSHAgent(t *testing.T) {
 		signedBy := `Signed by ` + name + ` \(SHA256:.*`
 		s.run(0, args("-all sh -i "+name), signedBy)
 		s.tool("ssh-add", "first", "second", name)
-		must(t, os.Remove(s.path(name)))
+		testutil.Require(t, os.Remove(s.path(name)))
 		s.run(0, args("-all sh"), signedBy)
 		s.run(0, args("-all sh -identity="+name+".pub"), signedBy)
 		s.wantStarts("n1 n1 n1 n2 n2 n2")
@@ -72,13 +73,13 @@ func TestRemediesForKeysWork(t *testing.T) {
 
 	s.tool("ssh-keygen", "-p", "-P", "secret", "-N", "", "-f", "ci.key")
 	r, err := process.Run(s.command("-all", "deploy"))
-	must(t, err)
+	testutil.Require(t, err)
 	s.check(r.Status, 1, r.Stdout+r.Stderr, `denied       n1  key is not allowed`, `hint: tried ci.key \(SHA256:.*\)`)
 	_, line, _ := strings.Cut(r.Stderr, "allowed_signers_file on the member: ")
 	s.write("allowed", line)
 	s.run(0, args("-all deploy"))
 	s.run(1, args("-all sh"), `denied       n1  key is not allowed: .* does not allow serf:sh`)
-	must(t, os.Chmod(s.path("allowed"), 0o660))
+	testutil.Require(t, os.Chmod(s.path("allowed"), 0o660))
 	s.run(1, args("-all deploy"), `denied       n1  key is not allowed: its allowed_signers_file is unusable; see its log`)
 	s.Agents[0].AwaitLog(t, "the group or others can write it")
 
@@ -94,7 +95,7 @@ func TestReloadMigratesToSignedHandler(t *testing.T) {
 	a := s.Start(1, process.Ours, "-config-file="+s.path("serf.json"))[0]
 	s.write("serf.json", `{"event_handlers": ["run:deploy=true"], "allowed_signers_file": "`+s.path("allowed")+`"}`)
 	s.run(0, args("-all -dry-run deploy"), `ready        n1  needs no signature`)
-	must(t, a.Signal(syscall.SIGHUP))
+	testutil.Require(t, a.Signal(syscall.SIGHUP))
 	s.await("the handler is signed", func() bool { return strings.Contains(s.run(0, args("-all -dry-run deploy")), "signed by alice") })
 }
 
@@ -102,7 +103,7 @@ func TestEventsAndQueriesNeverRunSignedHandler(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, process.NewCluster(t))
 	free, err := process.FreeAddresses(process.LoopbackSubnet(t)+".1", 1)
-	must(t, err)
+	testutil.Require(t, err)
 	ours := s.Start(1, process.Ours, s.signed("-http-addr="+free[0], "-http-anonymous=operator",
 		"-event-handler=user,query=echo $SERF_USER_EVENT$SERF_QUERY_NAME >> "+s.path("seen"))...)[0]
 	s.write("seen", "")
@@ -130,9 +131,9 @@ func TestEventsAndQueriesNeverRunSignedHandler(t *testing.T) {
 // request returns the body of a successful HTTP request.
 func (s *site) request(method, url string) string {
 	q, err := http.NewRequestWithContext(s.t.Context(), method, url, nil)
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	r, err := http.DefaultClient.Do(q)
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	defer r.Body.Close()
 	var b bytes.Buffer
 	if _, err := b.ReadFrom(r.Body); err != nil || r.StatusCode >= 300 {
@@ -171,7 +172,7 @@ func (p *proxy) pass(member string, request []byte) []byte {
 // startProxy starts a proxy in which onStart handles starts.
 func (s *site) startProxy(onStart func(ctx context.Context, p *proxy, request []byte) []byte) *proxy {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(s.t, err)
+	testutil.Require(s.t, err)
 	p := &proxy{site: s, flag: "-rpc-addr=" + listener.Addr().String()}
 	server := rpc.NewServer(p, rpc.ServerConfig{RelayRun: func(ctx context.Context, member string, request []byte) []byte {
 		if bytes.Contains(request, []byte("\xa4Step\xa5start")) {

@@ -18,9 +18,9 @@ func newTerminal(t *testing.T) string {
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	testutil.SkipIfHostLacks(t, err)
 	t.Cleanup(func() { _ = master.Close() })
-	must(t, unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0))
+	testutil.Require(t, unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0))
 	number, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)
-	must(t, err)
+	testutil.Require(t, err)
 	return fmt.Sprint("/dev/pts/", number)
 }
 
