@@ -172,8 +172,8 @@ func TestLinksInHintsResolve(t *testing.T) {
 func TestOnlyTheUpgradePageNamesEarlierReleases(t *testing.T) {
 	for _, page := range manualPages(t) {
 		name := regexp.MustCompile(`\bR\d+\b`).FindString(readFile(t, page))
-		if name != "" && filepath.Base(page) != "upgrade.md" {
-			t.Errorf("%s names %s; move that fact to upgrade.md", page, name)
+		if name != "" && !strings.HasSuffix(filepath.ToSlash(page), "reference/upgrade.md") {
+			t.Errorf("%s names %s; move that fact to reference/upgrade.md", page, name)
 		}
 	}
 }

@@ -57,11 +57,11 @@ func build(commit, dir string) (string, error) {
 }
 
 func TestLastReleaseIsThatOfTheManual(t *testing.T) {
-	page, err := os.ReadFile(root + "/docs/upgrade.md")
+	page, err := os.ReadFile(root + "/docs/reference/upgrade.md")
 	testutil.Require(t, err)
 	newest := regexp.MustCompile("\\| `([0-9a-f]{7,})` \\|").FindSubmatch(page)
 	if newest == nil {
-		t.Fatal("docs/upgrade.md has no table of commits")
+		t.Fatal("docs/reference/upgrade.md has no table of commits")
 	}
 	testutil.Want(t, "lastRelease", lastRelease, string(newest[1]))
 }

@@ -2,7 +2,7 @@
 
 package compat
 
-// lastRelease is the commit in the first row of the table in docs/upgrade.md.
+// lastRelease is the commit in the first row of the table in docs/reference/upgrade.md.
 const lastRelease = "ac6d95d"
 
 // wrongResults has, by test, the entries of lastRelease that the working tree corrects. Any other
