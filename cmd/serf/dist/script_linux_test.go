@@ -152,6 +152,39 @@ func TestScriptPreparesOnceAndRestartsAfterTheLink(t *testing.T) {
 	s.wantFailure("http", "v1", "")
 }
 
+func TestPathsThatPrepareStoresStayValid(t *testing.T) {
+	s := newServer(t)
+	s.publish(s.archive("shop/index.php"))
+	s.sh("mkdir -p srv/shared; echo shared >srv/shared/env")
+	s.configure("http", goodSettings+`PREPARE=echo own >file; ln -s "$(pwd -P)/file" absolute; ln -sr "ROOT/srv/shared/env" relative`)
+	s.install("http", "v1")
+	s.want("cat srv/current/absolute srv/current/relative", "own shared")
+
+	// The script is killed as soon as the version has its name.
+	s.fake("mv", `command -p mv "$@"; test ! -d srv/releases/v2 || kill -KILL 0`)
+	s.wantFailure("http", "v2", "")
+	s.sh("rm bin/mv; rm -r srv/releases/v1")
+	s.install("http", "v2")
+	s.want("cat srv/current/absolute; ls -A srv/releases", "own .lock .prepared.v2 .service v2")
+}
+
+func TestScriptKeepsModesExceptSetuidAndSetgid(t *testing.T) {
+	s := newServer(t)
+	s.fake("tar", `command -p tar --same-permissions "$@"`) // the default for root
+	s.sh("mkdir -m 777 cache; touch index.php; chmod 6755 index.php; tar -czf v1.tgz index.php cache")
+	s.configure("http", "ARCHIVE=file://ROOT/{version}.tgz\nFILE=index.php\nFOLDER=ROOT/srv\nUNIT=fpm")
+	s.install("http", "v1")
+	s.want("stat -c %a srv/current/index.php srv/current/cache", "755 777")
+}
+
+// With "ulimit -f 0", no file can grow, as on a full disk.
+func TestScriptRollsBackWithoutWritingAFile(t *testing.T) {
+	s := newServer(t)
+	s.install("http", "v1", "v2")
+	s.sh("ln -sf /dev/null restarts; ulimit -f 0; echo v1 | BASH_COMPAT=4.4 PATH=$PWD/bin:$PATH bash install-archive http")
+	s.want("readlink srv/current", "releases/v1")
+}
+
 func TestScriptEntersASingleTopFolder(t *testing.T) {
 	s := newServer(t)
 	s.publish(s.archive("shop-1/index.php"))
