@@ -22,12 +22,19 @@ type releaseSite struct {
 
 // newReleaseSite starts the agents. flags are those of the load balancer.
 func newReleaseSite(w *world, flags ...string) *releaseSite {
+	return newSiteWithCheck(w, "true", flags...)
+}
+
+// newSiteWithCheck is newReleaseSite with another program as the check. Its last argument is a file
+// that the first install creates.
+func newSiteWithCheck(w *world, check string, flags ...string) *releaseSite {
 	s := &releaseSite{world: w, dir: w.TempDir()}
 	setup := exec.Command("sh", "-ec", `ssh-keygen -q -t ed25519 -N '' -f key; echo "ci $(cat key.pub)" >allowed`)
 	setup.Dir = s.dir
 	w.must(setup.Run())
 	for range 2 {
-		s.web = w.start(1, "-tag=port_http=80", "-check=http=exec:true", "-event-handler=release:http=true",
+		installed := w.TempDir() + "/installed"
+		s.web = w.start(1, "-tag=port_http=80", "-check=http=exec:"+check+" "+installed, "-event-handler=release:http=touch "+installed,
 			"-allowed-signers-file="+s.dir+"/allowed", "-release-file="+w.TempDir()+"/releases.json")[0]
 	}
 	s.lb = w.start(1, flags...)[0]
@@ -97,6 +104,17 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			s.awaitMembers(0, "-name=n3")
 			s.release("v1", 0, released)
 			w.cured(s.web, "-quick")
+		},
+		"first-release": func(w *world) {
+			s := newSiteWithCheck(w, "test -e", "-tag=lists_http="+listFile)
+			s.awaitMembers(2, "-tag=down_http=80")
+			s.render()
+			w.diagnoseQuickly(s.lb, "^warn render: no server of http is up", "^warn render: .* has no server yet", "^warn service: ")
+			w.follow("release a version that works, or repair the service")
+			s.release("v1", 0, released)
+			s.awaitMembers(2, "-tag=port_http=80")
+			s.release("v2", 0, released)
+			w.cured(s.lb, "-quick")
 		},
 		"retired": func(w *world) {
 			s := newReleaseSite(w, "-node=-lb", "-tag=lists_http=web.conf")

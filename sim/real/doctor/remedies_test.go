@@ -33,9 +33,9 @@ var sources = []string{"agent/doctor/*.go", "cmd/serf/doctor*.go", "cmd/serf/int
 // warningSources are the files with the warnings of a start, which doctor repeats. These have the
 // form "problem; remedy".
 var warningSources = []string{
-	"agent/config/*.go", "agent/check/check.go", "agent/handler/check.go", "agent/internal/addrlist/mistake.go",
+	"agent/config/*.go", "agent/check/check.go", "agent/check/warnings.go", "agent/handler/check.go", "agent/internal/addrlist/mistake.go",
 	"agent/internal/idledrain/*.go", "agent/internal/procgroup/words.go", "agent/internal/sshsig/signers.go",
-	"cmd/serf/internal/agentcmd/warnings.go",
+	"agent/internal/procgroup/runnable.go", "cmd/serf/internal/agentcmd/warnings.go",
 }
 
 // pointer matches a step that only refers to the manual.

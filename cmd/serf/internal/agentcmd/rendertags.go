@@ -88,7 +88,7 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, se
 		// On a new site, the file waits for its first server, which the first release brings.
 		c.Text = fmt.Sprintf("no server of %s is up, so a release needs no confirmation now; this load balancer cannot confirm drains yet (%s): %v",
 			journal.QuoteUnprintable(service), tag, err)
-		c.Remedy = "release a version that works, or repair the service; then run serf doctor again"
+		c.Remedy = "release a version that works, or repair the service; run serf doctor again"
 	default:
 		when := ""
 		if !isAnyUp(service, servers) {
