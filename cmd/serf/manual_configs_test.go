@@ -97,8 +97,9 @@ func validateHost(t *testing.T, configs []string) (string, int) {
 	sockets, err := os.MkdirTemp("", "serf") // the path of t.TempDir is too long for a socket
 	testutil.Require(t, err)
 	defer os.RemoveAll(sockets)
+	// The paths and addresses are those of the reader's host.
 	relocate := strings.NewReplacer("/etc/serf/", "", `C:\\ProgramData\\Serf\\`, "", "/var/lib/serf/", "state/",
-		"/run/serf", filepath.ToSlash(sockets), "10.0.0.5:", "127.0.0.1:", "10.0.0.0/24", "127.0.0.0/24") // the reader's host
+		"/run/serf", filepath.ToSlash(sockets), "10.0.0.5:", "127.0.0.1:", "10.0.0.0/24", "127.0.0.0/24")
 	var args []string
 	for i, config := range append([]string{defaults}, configs...) {
 		name := fmt.Sprintf("%d.json", i)
