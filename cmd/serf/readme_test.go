@@ -7,22 +7,26 @@ import (
 	"testing"
 )
 
-// The other tests of the README are in demo and dist/release, and run its commands.
+// The other tests of the README are in sim/real/recipes and dist/release, and run its commands.
 func TestFiguresOfTheReadmeAreThoseOfMeasurements(t *testing.T) {
-	const figure = `([\d.]+ [a-zA-Z/]+)`
-	readme := strings.Join(strings.Fields(strings.ReplaceAll(readFile(t, "../../README.md"), "**", "")), " ")
+	const figure = `(\d[\d.]* (?:ms|s|kB/s))\b`
 	measurements := readFile(t, "../../docs/reference/measurements.md")
-	for _, tt := range []struct{ sentence, row string }{
-		{`An event reaches (\d+) real agents in FIGURE, against FIGURE with`, `an event reaches (\d+) agents in \| FIGURE \| FIGURE`},
-		{`Among (\d+) real agents, all others report a crashed one after FIGURE`, `(60) real agents, reported by all others \| FIGURE`},
-		{`a dead host comes after FIGURE among 5 simulated`, `5 simulated members, reported by the first \|[^|]*\| FIGURE`},
-		{`and FIGURE among 1,000`, `1,000 simulated members \|[^|]*\| FIGURE`},
-		{`In a simulated cluster of ([\d,]+), an idle member sends FIGURE`, `(10,000) \|[^|]*\| FIGURE`},
+	var want []string
+	for _, row := range []string{
+		`an event reaches 60 agents in \| FIGURE \| FIGURE`,
+		`60 real agents, reported by all others \| FIGURE`,
+		`5 simulated members, reported by the first \|[^|]*\| FIGURE`,
+		`1,000 simulated members \|[^|]*\| FIGURE`,
+		`10,000 \|[^|]*\| FIGURE`,
 	} {
-		got := regexp.MustCompile(strings.ReplaceAll(tt.sentence, "FIGURE", figure)).FindStringSubmatch(readme)
-		want := regexp.MustCompile(`(?m)^\| ` + strings.ReplaceAll(tt.row, "FIGURE", figure)).FindStringSubmatch(measurements)
-		if got == nil || want == nil || !slices.Equal(got[1:], want[1:]) {
-			t.Errorf("%s:\nthe README has %q\nMeasurements has %q", tt.sentence, got, want)
+		cells := regexp.MustCompile(`(?m)^\| ` + strings.ReplaceAll(row, "FIGURE", figure)).FindStringSubmatch(measurements)
+		if cells == nil {
+			t.Fatalf("Measurements has no row %s", row)
 		}
+		want = append(want, cells[1:]...)
+	}
+	readme := strings.Join(strings.Fields(readFile(t, "../../README.md")), " ")
+	if got := regexp.MustCompile(figure).FindAllString(readme, -1); !slices.Equal(got, want) {
+		t.Errorf("the README has the figures %q, but Measurements has %q", got, want)
 	}
 }

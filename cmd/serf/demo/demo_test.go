@@ -26,9 +26,6 @@ import (
 
 const testTimeout = time.Minute
 
-// networkOfReadme is the default of -net.
-const networkOfReadme = "127.77.0"
-
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestAddressInUseIsReported(t *testing.T) {
@@ -107,8 +104,6 @@ func TestTourWorksAsPrinted(t *testing.T) {
 		t.Fatalf("got the commands %q, want an export and %d more", commands, len(steps))
 	}
 	expect(t, out, `releases: web1 v1, web2 v1, web3 v1\n`)
-	checkExampleOfReadme(t, commands[0][1], network)
-	expect(t, out, `web1 broken, web2 v1, web3 v1\n(?s:.*)web1 v1,(?s:.*)list: web1 web2 web3\n`)
 	for i, step := range steps {
 		r, err := process.Run(exec.Command("sh", "-c", commands[0][1]+"\n"+commands[1+i][1]))
 		if err != nil || (step.status >= 0 && r.Status != step.status) || !regexp.MustCompile(step.output).MatchString(r.Stdout) {
@@ -132,28 +127,6 @@ func TestTourWorksAsPrinted(t *testing.T) {
 		pid, _ := strconv.Atoi(m[1])
 		if err := syscall.Kill(pid, 0); err != syscall.ESRCH {
 			t.Errorf("process %d: %v, want no such process", pid, err)
-		}
-	}
-}
-
-// checkExampleOfReadme runs the commands that the README shows with their output, after the export
-// line of the demo.
-func checkExampleOfReadme(t *testing.T, export, network string) {
-	t.Helper()
-	example := testutil.ManualExample(t, "../../../README.md", "$ ")
-	steps := regexp.MustCompile(`(?m)^\$ (.*)\n((?:[^$].*\n)*)`).FindAllStringSubmatch(example, -1)
-	statuses := []int{0, 2}
-	if len(steps) != len(statuses) {
-		t.Fatalf("got %d commands, want %d:\n%s", len(steps), len(statuses), example)
-	}
-	varies := regexp.MustCompile(`SHA256:[^)]+|\d+\.\d s`)
-	for i, step := range steps {
-		r, err := process.Run(exec.Command("sh", "-c", export+"\n"+step[1]+" 2>&1"))
-		// On a slow machine, a step may take so long that the command mentions it.
-		got := regexp.MustCompile(`(?m)^.*still waiting.*\n`).ReplaceAllString(r.Stdout, "")
-		got = strings.ReplaceAll(got, network, networkOfReadme)
-		if err != nil || r.Status != statuses[i] || varies.ReplaceAllString(got, "") != varies.ReplaceAllString(step[2], "") {
-			t.Fatalf("%s: got %+v, %v; want status %d and:\n%s", step[1], r, err, statuses[i], step[2])
 		}
 	}
 }

@@ -132,7 +132,7 @@ func TestModuleIsFoundOnItsHost(t *testing.T) {
 	}
 }
 
-// TestReadmeWorksWithGitURL clones as in the README, and installs and publishes as in the manual.
+// TestReadmeWorksWithGitURL builds as in the README, and installs and publishes as in the manual.
 // Git finds the repository on this host.
 func TestReadmeWorksWithGitURL(t *testing.T) {
 	dir, readme, contributing := t.TempDir(), root+"/README.md", root+"/docs/internals/CONTRIBUTING.md"
@@ -149,8 +149,8 @@ func TestReadmeWorksWithGitURL(t *testing.T) {
 	shell(`git init -q --bare -b main serf.git; git -C serf.git fetch -q --update-shallow "$0" HEAD:main`)
 
 	fromSource := regexp.MustCompile("the source \\| `(.*)` \\| `sudo (.*)`").FindStringSubmatch(readExample(t, root+"/docs/install.md"))
-	shell(strings.NewReplacer("make demo", fromSource[1], "make test", "DESTDIR="+dir+" "+fromSource[2]).
-		Replace(testutil.ManualExample(t, readme, "git clone")))
+	install := strings.NewReplacer("make demo", fromSource[1], "make test", "DESTDIR="+dir+" "+fromSource[2])
+	shell("git clone https://git.example.com/serf.git; cd serf\n" + install.Replace(testutil.ManualExample(t, readme, "make build")))
 	tryPartsOfReadme(t, dir+"/serf", shell)
 	release := testutil.ManualExample(t, contributing, "make module")
 	shell("cd serf\n" + release + release + `test -z "$(git status --porcelain)"; test "$(cmd/serf/dist/version)" = 1.2.3
