@@ -39,7 +39,7 @@ func TestConfigurationsOfTheManualSuitProduction(t *testing.T) {
 			t.Run(page, func(t *testing.T) {
 				files := []string{production, example}
 				if isSigned := strings.Contains(example, `"release:`) || strings.Contains(example, `"run:`); isSigned {
-					files = slices.Concat([]string{production}, earlierSteps(page, webServer, examples[:i]), []string{example})
+					files = slices.Concat([]string{production}, earlierSteps(t, page, webServer, examples[:i]), []string{example})
 				}
 				if out, status := validateHost(t, files); status != 0 {
 					t.Errorf("exit status %d for %s\n%s", status, example, out)
@@ -53,10 +53,13 @@ func TestConfigurationsOfTheManualSuitProduction(t *testing.T) {
 }
 
 // earlierSteps returns the files from earlier steps of a page, which a signed handler relies on.
-func earlierSteps(page, webServer string, earlier []string) []string {
+func earlierSteps(t *testing.T, page, webServer string, earlier []string) []string {
+	t.Helper()
 	switch page {
 	case "docs/deploy.md":
 		return append([]string{webServer}, earlier...)
+	case "docs/applications.md": // it builds on the handler of Deploy
+		return append([]string{webServer, testutil.ManualExample(t, "../../docs/deploy.md", "{\n")}, earlier...)
 	case "docs/tutorial.md": // its agents get the release file as a flag
 		return append([]string{`{"release_file": "/var/lib/serf/releases.json"}`}, earlier...)
 	}

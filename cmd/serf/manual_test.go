@@ -154,7 +154,9 @@ reference/doctor.md#events-and-handlers reference/doctor.md#keys-that-a-restart-
 reference/doctor.md#names reference/doctor.md#resources reference/doctor.md#restarts
 reference/doctor.md#routes-and-packet-sizes reference/release.md#a-server-is-behind
 reference/release.md#seeing-the-versions reference/release.md#the-file reference/release.md#the-handler
-reference/release.md#what-happens-if`
+reference/release.md#what-happens-if checks.md#choosing-a-check load-balancers.md#prepare-a-load-balancer
+reference/render.md#adding-a-service reference/render.md#testing-the-check tutorial.md
+troubleshooting.md#a-load-balancer-does-not-confirm-a-drain`
 
 func TestLinksInHintsResolve(t *testing.T) {
 	links := strings.Fields(releasedLinks)

@@ -2,7 +2,11 @@
 
 package recipes
 
-import "serf/sim/real/process"
+import (
+	"strings"
+
+	"serf/sim/real/process"
+)
 
 // Debian's serf follows a check without knowing of it.
 func testAnnounce(s *site) {
@@ -30,13 +34,14 @@ func testAnnounce(s *site) {
 }
 
 func testDrain(s *site) {
+	s.blocks = append(s.blocks, readPage(s.T, "../../../docs/checks.md")...)
 	webs := s.newWebServers(3)
 	webs[0].write("/etc/serf/http.json", `{"http_addr": "127.0.0.1"}`)
 	const metrics = "curl -sS 127.0.0.1:7380/metrics | grep ^serf_check_up"
 	lb, tr := s.startHAProxy(webs)
 	webs[0].expect(metrics, 0, `^serf_check_up\{check="http"\} 1\n$`)
 
-	webs[0].sh(s.printed(s.heading, "serf tags -set"))
+	webs[0].sh(strings.TrimPrefix(s.printed(s.heading, "sudo serf tags -set"), "sudo "))
 	tr.awaitServers("web2 web3")
 	webs[0].sh("service nginx stop")
 	webs[0].Kill()
@@ -45,7 +50,7 @@ func testDrain(s *site) {
 	webs[0].expect(metrics, 1)
 	lb.await("serf members -name=web1", " alive +down_http=80,drain_http=disk,role=web\n")
 
-	webs[0].sh(s.printed(s.heading, "serf tags -delete")) // too early
+	webs[0].sh(strings.TrimPrefix(s.printed(s.heading, "sudo serf tags -delete"), "sudo ")) // too early
 	lb.await("serf members -name=web1", " alive +down_http=80,role=web\n")
 	webs[0].await(metrics, `^serf_check_up\{check="http"\} 0\n$`)
 	webs[0].expect("curl -sS 127.0.0.1:7380/v1/tags", 0, `"port_http":"80"`)

@@ -163,7 +163,7 @@ func testNginx(s *site) {
 func checkRejectedTemplate(lb *balancer, tr *traffic) {
 	lb.t.Helper()
 	const template = "/etc/serf/render/nginx.tmpl"
-	page, err := os.ReadFile("../../../docs/load-balancers.md")
+	page, err := os.ReadFile("../../../docs/reference/render.md")
 	testutil.Require(lb.t, err)
 	steps := regexp.MustCompile("To apply the template, run\\s`(.+?)`[^`]+`(.+?)`").FindStringSubmatch(string(page))
 	if steps == nil {

@@ -52,7 +52,8 @@ func testFirstDeploy(s *site) {
 	w.webs[0].shWithAgentUnit(s.printed(s.heading, "systemctl"))
 	w.awaitStatus("alive", allServers)
 	w.awaitServers(allServers)
-	w.runAsPrinted(s.heading, "serf release -identity=ci.key -service=http -dry-run")
+	w.runJob(s.printed(s.heading, "serf release -identity=ci.key -service=http -dry-run"), 0,
+		"confirmed by lb1, lb2, lb3", "Ready to install v1.2.2", "Released v1.2.2 on 3 of 3 servers")
 	w.runAsPrinted(s.heading, releaseJob)
 	w.awaitRelease("v1.2.3", allServers)
 	w.runAsPrinted(listSection, "serf release")

@@ -41,6 +41,7 @@ func exactly(format string, args ...any) string {
 }
 
 func testPreview(s *site) {
+	s.blocks = append(s.blocks, readPage(s.T, "../../../docs/reference/render.md")...)
 	webs, lb := s.newWebServers(3), s.newHost("lb")
 	s.start(webs)
 	asOnThePage := strings.NewReplacer(webs[0].Host.Addr, "10.0.0.1", webs[1].Host.Addr, "10.0.0.2", webs[2].Host.Addr, "10.0.0.3")

@@ -16,7 +16,10 @@ import (
 )
 
 // pages are those whose blocks the tests run. CONTRIBUTING.md describes their form.
-var pages = []string{"load-balancers.md", "deploy.md", "run.md", "recipes.md"}
+var pages = []string{
+	"load-balancers.md", "other-load-balancers.md", "deploy.md", "applications.md", "rollback.md",
+	"run.md", "recipes.md",
+}
 
 // The headings of recipes that others build on.
 const (
@@ -69,7 +72,7 @@ var tests = map[string]func(*site){
 	"all agents exit":                   testAllAgentsExit,
 	"all servers are replaced":          testAllServersAreReplaced,
 	"late leases":                       testLateLeases,
-	"Drain a host for maintenance":      testDrain,
+	"Draining a service":                testDrain,
 	deployRecipe:                        testFirstDeploy,
 	"proof of the set-up":               testProof,
 	"pasted install script":             testPastedInstallScript,
@@ -124,7 +127,8 @@ type block struct {
 func (b block) test() string { return cmp.Or(testedWith[b.heading], b.heading) }
 
 // pagePart matches a heading, a block with the line before it if that ends in a path, or output.
-var pagePart = regexp.MustCompile("(?m)^## (.*)|(?:^(.*)`(/[^`]+)`:\n\n)?^```\\w*\n((?s).*?)^```$|^~~~text\n((?s).*?)^~~~$")
+// The subsections on HTTPS form a recipe of their own, because most tests use plain HTTP.
+var pagePart = regexp.MustCompile("(?m)^(## .*|### HTTPS)|(?:^(.*)`(/[^`]+)`:\n\n)?^```\\w*\n((?s).*?)^```$|^~~~text\n((?s).*?)^~~~$")
 
 // placeInFile matches a line that says where a block belongs in a file.
 var placeInFile = regexp.MustCompile("^After `(.+?)`|^Replace the .*lines? with `(.+?)`")
@@ -143,7 +147,7 @@ func readPage(t *testing.T, path string) (blocks []block) {
 	for _, m := range pagePart.FindAllStringSubmatch(string(page), -1) {
 		switch {
 		case m[1] != "":
-			heading = m[1]
+			heading = strings.TrimLeft(m[1], "# ")
 		case m[5] != "":
 			blocks[len(blocks)-1].output = m[5]
 		case strings.HasPrefix(m[4], "$ "):

@@ -155,7 +155,7 @@ func checkHostNameForHAProxy(lb *balancer) {
 	const stats = `python3 -c 'import socket; s = socket.socket(socket.AF_UNIX); s.connect("/run/haproxy/admin.sock")
 s.send(b"show stat\n"); print(s.makefile().read())'`
 	lb.await(stats, "web,web1,.*L7OK,400,")
-	page, err := os.ReadFile("../../../docs/load-balancers.md")
+	page, err := os.ReadFile("../../../docs/other-load-balancers.md")
 	testutil.Require(lb.t, err)
 	m := regexp.MustCompile("`(http-check send .*?)` after `(.*?)`").FindStringSubmatch(string(page))
 	if m == nil {
