@@ -89,7 +89,7 @@ func TestEachFormOfAnExampleIsFound(t *testing.T) {
 	for _, want := range [][2]string{
 		{"docs/load-balancers.md", `"checks"`}, {"docs/reference/install.md", `ProgramData`}, {"docs/install.md", `/var/lib/serf/keyring`},
 		{"docs/operations.md", `"tags_file"`}, {"docs/joining.md", "-discover"}, {"docs/events.md", "query:uptime"},
-		{"docs/tutorial.md", "-config-dir=conf"}, {"docs/install.md", "SERF_AGENT_TAGS"},
+		{"docs/tutorial.md", "-config-dir=conf"}, {"docs/reference/configuration.md", "SERF_AGENT_TAGS"},
 		{"docs/examples/compose.yaml", "RETRY_JOIN"}, {"docs/examples/kubernetes.yaml", "BIND"},
 		{"cmd/serf/dist/README.md", "-node=two"}, {"cmd/serf/dist/serf-handlers.7", "member-failed"},
 		{"cmd/serf/dist/serf.json.example", "profile"}, {"cmd/serf/dist/defaults.json", "snapshot_path"},

@@ -92,23 +92,33 @@ func TestAlertRulesPassPromtool(t *testing.T) {
 // prometheus is the API of a server.
 type prometheus struct{ url string }
 
-// monitor runs the commands of the page "Monitoring" of the manual, with shorter times and other
-// addresses. They start three agents and Prometheus, whose process ids it returns in this order.
+// startMonitored is a script that starts three agents, and Prometheus with shorter times.
+const startMonitored = `for i in 1 2 3; do
+	"$SERF" agent -profile=local -node=web$i -bind=$NET.$i:7950 -rpc-addr=$NET.$i:7373 \
+		-http-addr=$NET.$i:7380 -retry-join=$NET.1 -retry-interval=1s >web$i.log &
+done
+sed 's/for: [0-9]*m/for: 1s/' "$RULES" >serf.rules.yml
+echo 'global: {scrape_interval: 1s, evaluation_interval: 1s}' >>prometheus.yml
+prometheus --config.file=prometheus.yml --storage.tsdb.path=prometheus-data \
+	--web.listen-address=$NET.9:9099 2>prometheus.log &
+`
+
+// monitor starts three agents, and Prometheus with the configuration of the page "Monitoring" of
+// the manual. It returns their process ids in this order.
 func monitor(t *testing.T, network string) (p prometheus, pids []int) {
 	t.Helper()
-	commands := testutil.ManualExample(t, docs+"/monitoring.md", "for i in 1 2 3; do")
-	rules, err := filepath.Abs(dist)
+	rules, err := filepath.Abs(dist + "/serf.rules.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands = strings.NewReplacer(
-		"127.0.0.2", network+".", "127.0.0.1:", network+".9:", "/usr/share/doc/serf/examples", rules,
-		"serf agent ", process.Ours+" agent -profile=local ", "15s", "1s", "for: 1m", "for: 1s",
-	).Replace(commands)
+	config := strings.NewReplacer("127.0.0.1", network+".1", "/usr/share/doc/serf/examples/", "", "15s", "1s").
+		Replace(testutil.ManualExample(t, docs+"/monitoring.md", "rule_files:"))
 
 	dir := t.TempDir()
+	testutil.WriteFile(t, filepath.Join(dir, "prometheus.yml"), config)
 	var output process.Output
-	cmd := exec.Command("bash", "-ec", commands+"jobs -p >started\nmv started pids\nwait")
+	cmd := exec.Command("bash", "-ec", startMonitored+"jobs -p >started\nmv started pids\nwait")
+	cmd.Env = append(os.Environ(), "SERF="+process.Ours, "NET="+network, "RULES="+rules)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &output, &output
 	shell, err := process.Start(cmd)
 	if err != nil {

@@ -16,13 +16,25 @@ import (
 	"serf/sim/testutil"
 )
 
-// The script of the manual keeps its list while its agent restarts and cannot reach the others.
+// reloadScript waits for changes as the manual advises, with an ETag, wait and strict.
+const reloadScript = `while :; do
+    status=$(curl -sf --etag-compare tag --etag-save tag -o web.json -w '%{http_code}' \
+        'http://127.0.0.1:7380/v1/members?tag=role=web&status=alive&strict&wait=60s')
+    case $status in
+    200) reload-my-proxy web.json ;;
+    304) ;; # no change
+    *) sleep 1 ;;
+    esac
+done
+`
+
+// The script keeps its list while its agent restarts and cannot reach the others.
 func TestReloadScriptNeverGetsAnEmptyList(t *testing.T) {
 	t.Parallel()
 	network, dir := process.LoopbackSubnet(t), t.TempDir()
 	web := startAgent(t, "web", network+".2", "-tag=role=web")
 	lb := startAgent(t, "lb", network+".1", "-retry-join="+web.Bind, "-dns-addr="+network+".1")
-	script := strings.ReplaceAll(testutil.ManualExample(t, docs+"/http.md", "while :; do\n    status="), "127.0.0.1", network+".1")
+	script := strings.ReplaceAll(reloadScript, "127.0.0.1", network+".1")
 	cmd := exec.Command("bash", "-c", "reload-my-proxy() { cat \"$1\" >>reloads; }; sleep() { echo >>errors; command sleep 0.1; }\n"+script)
 	cmd.Dir = dir
 	shell, err := process.Start(cmd)

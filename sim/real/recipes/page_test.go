@@ -88,6 +88,7 @@ var tests = map[string]func(*site){
 	"servers catch up":                  testServersCatchUp,
 	"earlier deploys":                   testEarlierDeploys,
 	monitorRecipe:                       testMonitoring,
+	"Posting to a chat":                 testChat,
 }
 
 func TestRecipes(t *testing.T) {
