@@ -37,7 +37,7 @@ func findExamples(t *testing.T) (examples []example) {
 				return err
 			case entry.IsDir() && slices.Contains([]string{"internals", "deb", "release", "testdata"}, entry.Name()):
 				return fs.SkipDir
-			case entry.IsDir() || strings.HasSuffix(path, ".go") || strings.HasSuffix(path, ".dashboard.json"):
+			case entry.IsDir() || strings.HasSuffix(path, ".go") || strings.HasSuffix(path, ".py") || strings.HasSuffix(path, ".dashboard.json"):
 				return nil
 			}
 			content, err := os.ReadFile(path)
