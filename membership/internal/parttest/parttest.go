@@ -267,3 +267,10 @@ func (p *Parts) Gossiped(kind spread.Kind) (messages [][]byte) {
 func (p *Parts) SendOnce(kind spread.Kind) {
 	p.Node.queues[kind].Take(new(broadcast.Batch), 0, math.MaxInt32, 1)
 }
+
+// SendTo fills a packet to a peer from a queue, and returns the number of its messages.
+func (p *Parts) SendTo(kind spread.Kind, to netip.AddrPort) int {
+	var b broadcast.Batch
+	p.Node.queues[kind].TakeFor(to, &b, 0, math.MaxInt32, 1, broadcast.Selection{Below: math.MaxInt, Copies: 1})
+	return b.Len()
+}

@@ -2,6 +2,7 @@ package spread_test
 
 import (
 	"math"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -104,5 +105,23 @@ func TestEachQueueWarnsByItself(t *testing.T) {
 			p.Gossip.Clear(spread.Kind(kind))
 		}
 		p.Wait(time.Minute)
+	}
+}
+
+func TestOnlyQueriesOfSmallClustersSkipTheirHolders(t *testing.T) {
+	peer, m := netip.MustParseAddrPort("10.0.0.1:7946"), []byte("message")
+	for name, tt := range map[string]struct {
+		members int
+		kind    spread.Kind
+		copies  int
+	}{
+		"query among 32": {32, spread.Queries, 0},
+		"query among 33": {33, spread.Queries, 1},
+		"event":          {3, spread.Events, 1},
+	} {
+		p := parttest.New(tt.members)
+		p.Gossip.PushFor(p.Now, tt.kind, m, time.Minute)
+		p.Gossip.NoteHolder(m, peer)
+		testutil.Want(t, name, p.SendTo(tt.kind, peer), tt.copies)
 	}
 }

@@ -91,3 +91,15 @@ func TestRoundGoesToEachTarget(t *testing.T) {
 	p.Send.Fire()
 	testutil.Want(t, "packets", p.Did(), "user to m1, user to m2, user to m3")
 }
+
+func TestRoundContinuesAfterAHolder(t *testing.T) {
+	p, q := parttest.New(3), broadcast.New(broadcast.Config{TransmitMin: 1000})
+	p.Send.Attach(q)
+	q.PushRepeated("query", userMessage(1), false)
+	q.NoteHolder([]byte("query"), p.Table.InfoOf(1).Addr)
+	p.Send.Arm()
+	p.Run(4*time.Second - 1)
+	did := p.Did()
+	testutil.Want(t, "packets to the holder", strings.Count(did, "to m1"), 0)
+	testutil.Want(t, "packets to the other member", strings.Count(did, "to m2"), 20)
+}
