@@ -1,52 +1,54 @@
 package agentcmd
 
 import (
+	"os"
+	"os/exec"
 	"runtime"
-	"runtime/debug"
+	runtimemetrics "runtime/metrics"
 	"testing"
-	"testing/synctest"
-	"time"
+
+	"serf/sim/testutil"
 )
 
-func gcPercent() int {
-	percent := debug.SetGCPercent(defaultGCPercent)
-	debug.SetGCPercent(percent)
-	return percent
+func currentGCPercent() int {
+	sample := []runtimemetrics.Sample{{Name: "/gc/gogc:percent"}}
+	runtimemetrics.Read(sample)
+	return int(sample[0].Value.Uint64())
 }
 
-func TestGarbageIsCollectedOftenOnlyAtTheStart(t *testing.T) {
-	defer debug.SetGCPercent(gcPercent())
-	for _, test := range []struct {
-		variable       string
-		atStart, later int
-	}{{"", startGCPercent, defaultGCPercent}, {"300", 300, 300}} {
-		t.Setenv("GOGC", test.variable)
-		synctest.Test(t, func(t *testing.T) {
-			debug.SetGCPercent(300)
-			collectOftenAtStart()
-			atStart := gcPercent()
-			time.Sleep(startTime)
-			synctest.Wait()
-			if later := gcPercent(); atStart != test.atStart || later != test.later {
-				t.Errorf("GOGC=%s: %d at the start and %d later, want %d and %d", test.variable, atStart, later, test.atStart, test.later)
-			}
-		})
+// inOwnProcess reports whether the test runs alone in a process with the given GOGC. Otherwise it
+// runs the test in such a process, because the agents of other tests also change the setting.
+func inOwnProcess(t *testing.T, gogc string) bool {
+	const marker = "GARBAGE_TEST_PROCESS"
+	if os.Getenv(marker) != "" {
+		return true
+	}
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=1m")
+	cmd.Env = append(os.Environ(), marker+"=1", "GOGC="+gogc)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+	return false
+}
+
+func TestGarbageIsLimitedAfterTheFirstCollection(t *testing.T) {
+	if !inOwnProcess(t, "") {
+		return
+	}
+	collectOften()
+	if got := currentGCPercent(); got > firstGCPercent {
+		t.Fatalf("GOGC is %d at the start, want at most %d", got, firstGCPercent)
+	}
+	for currentGCPercent() != gcPercent { // or until the timeout of the process
+		runtime.GC()
 	}
 }
 
-func TestCallFollowsTheNextCollection(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	called := make(chan struct{})
-	afterNextCollection(time.Hour, func() { close(called) })
-	select {
-	case <-called:
-		t.Fatal("the call precedes the collection")
-	default:
+func TestGOGCOfTheOperatorWins(t *testing.T) {
+	if !inOwnProcess(t, "200") {
+		return
 	}
+	collectOften()
 	runtime.GC()
-	select {
-	case <-called:
-	case <-time.After(time.Minute):
-		t.Fatal("no call after the collection")
-	}
+	testutil.Want(t, "GOGC", currentGCPercent(), 200)
 }
