@@ -79,10 +79,12 @@ func (p *Params) heal(ctx context.Context, w *sim.World, found *failureReports) 
 	for {
 		now := w.Now()
 		h.last, h.ended = max(h.last, p.schedule.last), now
+		// A killed agent changes no table until it is reported, but it ends an earlier agreement.
+		mustRetest := now <= h.last+step || now >= end
 		switch {
 		case now < h.last:
 			h.agreed = false
-		case !h.agreed || found.changed:
+		case !h.agreed || found.changed || mustRetest:
 			found.changed = false
 			was := h.agreed
 			h.agreed = w.Converged() == nil

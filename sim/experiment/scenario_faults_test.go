@@ -85,3 +85,19 @@ func TestFrozenMemberDelaysOnlyTheLastReportOfAll(t *testing.T) {
 		t.Errorf("the last healthy member reports after %v s and the last of all after %v s, want before and after the freeze of 30 s", healthy, all)
 	}
 }
+
+// These faults have no duration, and no member has noticed them when the shorter runs end.
+func TestAgreementWaitsForAnUnnoticedFault(t *testing.T) {
+	for _, faults := range []string{"kill", "kill hosts=3", "kill at=1s", "tags; kill at=1s"} {
+		agreement := func(measured string) float64 {
+			r := runWithOptions(t, faultsScenario, "nodes", "10", "for", measured, "faults", faults)
+			return figureByKey(r, "agreement").Value
+		}
+		want := agreement("1m")
+		for _, measured := range []string{"1100ms", "3s"} {
+			if got := agreement(measured); got != want || got < 3 {
+				t.Errorf("%s for %s: agreement after %v s, want %v s as in a longer run, and at least 3 s", faults, measured, got, want)
+			}
+		}
+	}
+}
