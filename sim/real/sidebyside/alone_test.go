@@ -20,11 +20,17 @@ import (
 func TestAlone(t *testing.T) {
 	few := plan{agents: agentsMin, settle: time.Minute, idle: 2 * time.Minute}
 	many := plan{agents: *aloneCount, events: 11, crashes: 3, settle: 30 * time.Second, idle: *idleTime}
+	fast := newPlan(*agentCount, *idleTime)
 	if testing.Short() {
+		fast = plan{agents: agentsMin, crashes: 1, idle: time.Second}
 		few = plan{agents: agentsMin, idle: time.Second}
 		many = plan{agents: agentsMin, events: 1, crashes: 1, idle: time.Second}
 	}
 	t.Run("idle", func(t *testing.T) { printRows(t, "5 agents with encryption", measureEncrypted(t, few)) })
+	t.Run("fast-timing", func(t *testing.T) {
+		must(t, checkFlags(fast.agents, fast.idle))
+		printRows(t, fmt.Sprintf("%d agents with %v", fast.agents, fastTiming), measureFastTiming(t, fast))
+	})
 	t.Run("thousand", func(t *testing.T) {
 		if least := remainingMin + many.crashes; many.agents < least || many.idle <= 0 {
 			t.Fatalf("-alone=%d -for=%v: want at least %d agents and a positive duration", many.agents, many.idle, least)
@@ -35,10 +41,16 @@ func TestAlone(t *testing.T) {
 
 // measureEncrypted measures idle agents that encrypt their messages.
 func measureEncrypted(t *testing.T, p plan) []row {
-	key, file := make([]byte, 32), filepath.Join(t.TempDir(), "key")
-	_, _ = rand.Read(key) // never fails
-	must(t, os.WriteFile(file, base64.StdEncoding.AppendEncode(nil, key), 0o600))
+	file := filepath.Join(t.TempDir(), "key")
+	must(t, os.WriteFile(file, []byte(newKey()), 0o600))
 	return startCluster(t, p, process.Ours, "-encrypt-file="+file).measureIdle()
+}
+
+// newKey returns a random encryption key.
+func newKey() string {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // never fails
+	return base64.StdEncoding.EncodeToString(key)
 }
 
 // measureCrowd measures a large cluster. It ends the test without results if an agent misses an

@@ -28,12 +28,17 @@ type cluster struct {
 
 func startCluster(t *testing.T, p plan, path string, args ...string) *cluster {
 	c := &cluster{process.NewCluster(t), p, t}
-	for i := range p.agents {
+	c.startAgents(path, args...)
+	return c
+}
+
+// startAgents starts the agents of the plan, and waits until their joins have settled.
+func (c *cluster) startAgents(path string, args ...string) {
+	for i := range c.agents {
 		c.Join(c.Add(path, append([]string{fmt.Sprintf("-node=n%03d", i)}, args...)...))
 	}
 	c.completeLists()
-	time.Sleep(p.settle)
-	return c
+	time.Sleep(c.settle)
 }
 
 // completeLists makes agents join again until they list all members. An agent of HashiCorp Serf

@@ -14,6 +14,13 @@ import (
 // failedText precedes the name of a failed member in the log.
 const failedText = "EventMemberFailed: "
 
+// failedNode returns the member that a log line reports as failed.
+func failedNode(line string) (node string, found bool) {
+	_, rest, found := strings.Cut(line, failedText)
+	node, _, _ = strings.Cut(rest, " ")
+	return node, found
+}
+
 // failureLog finds reports that a running agent has failed. It is safe for concurrent use.
 type failureLog struct {
 	mu      sync.Mutex
@@ -31,11 +38,10 @@ func (f *failureLog) expect(node string) {
 
 // read examines a line that the agent named reporter has logged.
 func (f *failureLog) read(reporter, line string) {
-	_, rest, found := strings.Cut(line, failedText)
+	node, found := failedNode(line)
 	if !found {
 		return
 	}
-	node, _, _ := strings.Cut(rest, " ")
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !slices.Contains(f.killed, node) {

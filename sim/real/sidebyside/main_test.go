@@ -39,6 +39,9 @@ type plan struct {
 	calls                           int // of measureCommand
 	mocks, tagChanges               int // of measureLarge
 	history, restarts               int // of measureSlowLink
+	clients, usedEvents             int // of measureUsed
+	queries                         int // in each of the queryClusters
+	queryClusters                   []queryCluster
 	// settle is the delay before the first measurement, so that it does not include joins.
 	settle, idle, flood time.Duration
 	// idleDelay is settle for measureIdle. An earlier window would miss periodic push/pulls of
@@ -53,6 +56,8 @@ func newPlan(agents int, idle time.Duration) plan {
 	return plan{
 		agents: agents, events: 21, leaves: leaves, crashes: min(7, spare-leaves), mocks: 5000, tagChanges: 500, history: 500, restarts: 5,
 		calls: 301, settle: 20 * time.Second, idle: idle, flood: 5 * time.Second, idleDelay: time.Minute,
+		clients: 900, usedEvents: 10800,
+		queries: 30, queryClusters: []queryCluster{{3, true}, {5, false}, {10, true}, {30, false}},
 	}
 }
 
@@ -99,6 +104,7 @@ func TestSideBySide(t *testing.T) {
 		p = plan{
 			agents: agentsMin, events: 1, leaves: 1, crashes: 1, mocks: 100, tagChanges: 5, history: 10, restarts: 1,
 			calls: 3, idle: time.Second, flood: 100 * time.Millisecond,
+			clients: 3, usedEvents: 3, queries: 2, queryClusters: []queryCluster{{3, true}},
 		}
 	}
 	var ours, theirs []row
@@ -112,10 +118,12 @@ func TestSideBySide(t *testing.T) {
 	compare("command", measureCommand)
 	compare("rate", measureRate)
 	compare("large", measureLarge)
+	compare("used", measureUsed)
 	if os.Geteuid() == 0 {
+		compare("queries", measureQueryCosts)
 		compare("slow-link", measureSlowLink)
 	} else {
-		fmt.Println("the restart behind a slow link is not measured: it needs root")
+		fmt.Println("the traffic of queries and the restart behind a slow link are not measured: they need root")
 	}
 	fmt.Printf("side by side: %d agents each\n", p.agents)
 	must(t, printTable(os.Stdout, ours, theirs))
