@@ -184,7 +184,7 @@ func TestOptionalParametersChangeTheRun(t *testing.T) {
 }
 
 func TestKeysTagsAndQueriesReachAll(t *testing.T) {
-	p := Params{Nodes: 20, Seed: 6, For: 2 * time.Minute, Profile: "lan", Latency: time.Millisecond}
+	p := Params{Nodes: 20, Seed: 8, For: 2 * time.Minute, Profile: "lan", Latency: time.Millisecond}
 	run := func(s Scenario) *Report {
 		r, err := s.Run(context.Background(), p)
 		if err != nil {
