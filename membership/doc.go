@@ -35,7 +35,7 @@
 // A Cluster keeps contacting failed members until they return, or are removed from its list.
 //
 // The packages below membership/internal implement these rules. docs/internals/architecture.md
-// describes them.
+// shows how they fit together.
 //
 // # Time
 //

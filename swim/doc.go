@@ -186,5 +186,5 @@
 //
 //	go doc serf/swim/internal/effect.Event
 //
-// docs/internals/architecture.md describes the internal packages.
+// docs/internals/architecture.md shows how the internal packages fit together.
 package swim

@@ -8,6 +8,14 @@ import (
 	"time"
 )
 
+// The server handles only a few large RPC requests at a time, but stalled clients cannot use up
+// that limit for long. While another request waits, the server closes a client that takes more than
+// a second for the next 4 KiB of its request, or for the next 32 KiB of the reply to it. A request
+// of up to 128 KiB is therefore delayed by about a second for every 32 stalled clients, and a
+// larger request by about a second for every 2. A client that is slow, but never stalls for a
+// second in this way, is not closed early. It has 30 s for its request, and can delay the waiting
+// requests for that long.
+
 // A client is slow if the server has waited for it at paceLooks looks in a row, and it has not
 // transferred paceBytesMin meanwhile. A process stall of the agent counts as only one look.
 const (

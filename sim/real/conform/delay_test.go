@@ -13,6 +13,9 @@ import (
 )
 
 // This file measures how long a busy machine delays the agents and the peers of a check.
+//
+// If the waits for a processor add up to stallMin within one sampleInterval, that is a stall. While
+// stalls occur, fewer checks run concurrently.
 
 const (
 	// sampleInterval is the time over which delays are added up.

@@ -1,4 +1,6 @@
 // Package relay passes a request from an agent to a member, and says why there is no reply.
+//
+// Its state is the IDs of recent runs.
 package relay
 
 import (

@@ -1,5 +1,7 @@
 // Package releasecmd is the command of a release: it drives release.Command, and makes each of its
 // starts a run on one server. Start with Release.Run.
+//
+// Its state is the open requests to start a script, the heartbeats to servers, and long waits.
 package releasecmd
 
 import (

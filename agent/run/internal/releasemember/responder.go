@@ -1,5 +1,7 @@
 // Package releasemember is the member of a release: it drives one release.Server for each service,
 // and stores their states. Start with Responder for requests, and with installer for the rest.
+//
+// Its state is release_file, and the install in progress.
 package releasemember
 
 import (

@@ -1,5 +1,7 @@
 // Package runcmd is the command of a run: it takes each selected member through its steps, and
 // reports an outcome for it. Start with Command.Run.
+//
+// Its state is the temporary key, and each member's step.
 package runcmd
 
 import (

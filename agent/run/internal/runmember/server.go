@@ -1,5 +1,7 @@
 // Package runmember is the member of a run: it admits a request, runs the script, and judges the
 // checks. Start with Server.Reply.
+//
+// Its state is the challenges and the recent runs.
 package runmember
 
 import (
