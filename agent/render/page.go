@@ -202,6 +202,10 @@ func (p *page) insteadOf(service string) string {
 
 // services omits those that have never had a server, as Consul does not know them either. After the
 // stored servers are lost, that cannot be told from an outage, which must not remove a list.
+//
+// So if the file exists without stored servers, the command waits until that service has a server
+// or its -check is removed. Without stored servers, the command writes nothing while the view is
+// doubtful.
 func (p *page) services() (services []service, _ error) {
 	var err error = errNoView
 	for _, name := range slices.Sorted(maps.Keys(p.input)) {

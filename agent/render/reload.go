@@ -141,6 +141,10 @@ func (r *reloader) awaitAttempt(ctx context.Context, last reloadResult, retry <-
 // reload makes the program load the file. HAProxy ignores the signal while it starts or reloads.
 // Its next child then has an older list, and proves only that the earlier load has ended. If a load
 // may be in progress, the command therefore runs twice.
+//
+// With a pid file, that is so at the start, after a failure or a restart of the load balancer, and
+// while another list with a pid file in the same directory is being reloaded. On Linux, reload
+// also waits up to reloadTimeout while HAProxy or nginx is loading.
 func (r *reloader) reload(ctx context.Context) error {
 	if r.pidFile == "" {
 		return r.runCommand(ctx)

@@ -55,6 +55,8 @@ func newSource(o Options) (*source, error) {
 
 // follow polls until ctx ends. readings has room for one value, and always gets the latest: the
 // polls must go on while a slow disk blocks their receiver.
+//
+// The command reads the members each second, and more often during a release that waits for it.
 func (s *source) follow(ctx context.Context, t timing, readings chan reading) {
 	var deployAt time.Time
 	for last, interval := time.Now(), t.poll; sleep(ctx, interval-time.Since(last)); {

@@ -49,6 +49,9 @@ func MayDrain(ctx context.Context) bool { return ctx.Value(drainKey{}) == true }
 type urgentKey struct{}
 
 // Urgent marks the context of a request that must not wait for others. It needs a short deadline.
+//
+// Requests that cancel a drain are urgent. The first attempt of such a request may take 200 ms, and
+// each further attempt twice as long, up to 5 s.
 func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx, urgentKey{}, true) }
 
 func isUrgent(ctx context.Context) bool { return ctx.Value(urgentKey{}) != nil }

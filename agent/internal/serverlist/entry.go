@@ -75,6 +75,8 @@ func (e *entry) believe(c claim) {
 }
 
 // record applies the result of a check, and reports whether it has given a new verdict.
+//
+// For a failed member, or in a doubtful view, the first result decides immediately.
 func (e *entry) record(failure error) bool {
 	passed, needed := failure == nil, failuresToDown
 	if passed {

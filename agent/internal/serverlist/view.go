@@ -6,6 +6,29 @@
 // [Sampler] finds a check that fails for servers that work.
 //
 // List and Hosts can be stored as JSON. Their unexported fields are valid only within one process.
+//
+// # Model
+//
+// These rules add to docs/reference/render.md:
+//
+//   - If a member has a new address, or another alive member has taken its gossip address, its
+//     server is removed at the old address.
+//   - If the agent cannot vouch for a server, the server is listed while it passes -check. That
+//     applies if the member is failed or unknown, if the view is doubtful, or if the agent has
+//     reported nothing for 3 s. The server must have been announced as working, or drained by a
+//     deploy, when it was last seen.
+//   - If a member has left or was pruned, or has not announced its server for ReserveAfter, the
+//     server is a reserve. A reserve is normally not listed. But if the reserves that pass the
+//     check outnumber all other servers that work or are drained, their agents were probably
+//     stopped by mistake, and these reserves are listed.
+//   - A service that loses its last server keeps its previous list, even if that address is reused.
+//   - An agent that is cut off can take half a minute to report that, so the checks begin early, as
+//     soon as the agent's health_score is above 0. They do not while any announced server has
+//     failed its latest test, because a few lost packets would then remove servers that work.
+//   - With -check=NAME=none, a failed member stays while the view is doubtful. HashiCorp Serf does
+//     not say whether its view is doubtful, so if the local agent is HashiCorp Serf, that exception
+//     never applies, and failed members are removed.
+//   - Hosts keeps a failed member for a day after the agent has forgotten it.
 package serverlist
 
 import (

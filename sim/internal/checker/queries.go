@@ -14,6 +14,11 @@ import (
 // directly or through other members. It covers the queries that are sent after SawCalm, with a
 // timeout and without a tag filter. Faults of the sender or the member excuse a miss,
 // and so do those of many other members of a large cluster, but links that are down do not.
+//
+// A query may miss a member if it is sent during a fault, or within 15 probe intervals after the
+// fault has ended. That time is longer after a change of address or a forged message. Faults of
+// other members count if they affect over a tenth of the members, in a cluster with more than 13
+// members.
 type queriesArrive struct {
 	cluster Cluster
 	calm    bool

@@ -13,6 +13,8 @@ const ageRounding = 10 * time.Millisecond
 // timeInSpan checks that a member that delivers a user event knows a span that contains the time at
 // which it was sent, whatever the wall clocks show. The event is never newer than that span. It may
 // be older only by the time for which it was gossiped, because gossip carries no age.
+//
+// The span can also miss the time that the event has spent in a paused or slow host: see delays.
 type timeInSpan struct{ sendings }
 
 func newTimeInSpan(c Cluster, cfg swim.Config) *timeInSpan { return &timeInSpan{newSendings(c, cfg)} }
