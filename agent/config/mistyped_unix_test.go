@@ -42,7 +42,8 @@ func TestMistypedHandlersCauseWarnings(t *testing.T) {
 		"another handler":    {"user:a=true,user:b=true"},
 		"invisible":          {"user:a=/bin/sh\r", "user:a=echo\u00A0hunter2"},
 		"the program's name": {`user:a="echo hunter2"`},
-		"syntax error":       {`user:a=echo "hunter2`, "user:a=touch ran; echo $(cat", "user:a=true &&"},
+		"syntax error":       {`user:a=echo "hunter2`, "user:a=touch ran; echo $(cat", "user:a=true &&", "user:a=cat <", "user:a=echo >>"},
+		"handler 'user:a'":   {`user:a=[ -e "hunter2 ]`, `user:a=$HOME/login 'hunter2`, "user:a=\u00A0true"},
 		"needs a duration":   {"user:a=timeout true", "user:a=sudo timeout -k 2 flock lock true", "user:a=timeout 10min true", "user:a=timeout –k 2 5 true"},
 		"both a lock file":   {"user:a=timeout 600 flock -o /bin/sh"},
 		"only the next word": {"user:a=sh -c login hunter2"},
@@ -52,6 +53,7 @@ func TestMistypedHandlersCauseWarnings(t *testing.T) {
 			"user:a=echo a,user:b=c", "user:a=true # it's fine", "user:a=timeout 1.5m flock lock $SCRIPT",
 			"user:a=flock lock -c true", "user:a=flock 9 9>lock", "user:a=timeout --signal KILL 5 true",
 			"user:a=sh -c -e true", "user:a=sh -c true\ntrue", `user:a=bash -c "$(cat)"`, "user:a=run-parts --arg=a .",
+			"user:a=cat >> ran",
 		},
 	} {
 		for _, text := range texts {
@@ -96,7 +98,7 @@ func TestMistypedServiceTagsCauseWarnings(t *testing.T) {
 		"only the number":  {"port_api=80/tcp", "port_api=:80", "port_api=0.0.0.0:80"},
 		"another tag":      {"role=hunter2,port_api=80", "role=web port_api=80", "port_api=80;role=web"},
 		"write drain_http": {"drain-http=disk", "Drain_http=disk"},
-		"":                 {"port_api=80", "port_range=1-9", "port_api=", "mount=rw,size=1", "dn=cn=a,dc=b", "drain_http=disk", "drain=no"},
+		"":                 {"port_api=80", "port_range=1-9", "port_map=http=80,https=443", "port_api=", "mount=rw,size=1", "dn=cn=a,dc=b", "drain_http=disk", "drain=no"},
 	} {
 		for _, text := range texts {
 			key, value, _ := strings.Cut(text, "=")

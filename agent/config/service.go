@@ -71,7 +71,9 @@ func serviceTagMistake(key string, tags map[string]string, checked []string) str
 	parts := strings.FieldsFunc(tags[key], func(r rune) bool { return strings.ContainsRune(",; ", r) })
 	for _, part := range parts[min(1, len(parts)):] {
 		inner, value, isTag := strings.Cut(part, "=")
-		if isTag && (isPort || len(servicetag.Tags{inner: value}.Services()) > 0) {
+		// A value such as http=80,https=443 is a list of its own.
+		followsPort := isPort && !strings.Contains(parts[0], "=")
+		if isTag && (followsPort || len(servicetag.Tags{inner: value}.Services()) > 0) {
 			return "has another tag in its value; give each tag its own flag or JSON key"
 		}
 	}

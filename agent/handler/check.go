@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,10 +51,12 @@ func pattern(expr string) func() *regexp.Regexp {
 // look up programs without a path, which may be commands of the shell.
 func (h Handler) Check() error {
 	script := strings.TrimLeft(h.Script, " \t\n")
+	// A script that begins with "[" or "$HOME" has no plain start by which the user could find it.
+	label := cmp.Or(plainStart().FindString(script), plainStart().FindString(h.filters()))
 	if mistake := scriptMistake(script); mistake != "" {
-		return cannotRun(plainStart().FindString(script), errors.New(mistake))
+		return cannotRun(label, errors.New(mistake))
 	}
-	if err := checkScript(script); err != nil {
+	if err := checkScript(script, label); err != nil {
 		return err
 	}
 	for _, e := range h.entries {
@@ -130,8 +133,9 @@ func isProgram(name string) bool {
 	return err == nil || errors.Is(err, exec.ErrDot)
 }
 
-// checkScript returns an error if the shell cannot start the first program of script.
-func checkScript(script string) error {
+// checkScript returns an error if the shell cannot start the first program of script. label stands
+// for the whole script in that error.
+func checkScript(script, label string) error {
 	if runtime.GOOS == "windows" {
 		return checkForCmd(script)
 	}
@@ -143,11 +147,11 @@ func checkScript(script string) error {
 	if program, err := procgroup.CheckCommand(words, isPlain); err != nil {
 		return cannotRun(program, err)
 	}
-	switch start := plainStart().FindString(script); {
+	switch {
 	case isQuotedCommand(script):
-		return cannotRun(start, errors.New("the quotation marks make the arguments a part of the program's name; remove them"))
-	case strings.ContainsAny(script, "'\"`(){}|&;") && hasSyntaxError(script):
-		return cannotRun(start, errors.New("/bin/sh finds a syntax error in the script; check its quotation marks, and run syntax of bash with bash -c"))
+		return cannotRun(label, errors.New("the quotation marks make the arguments a part of the program's name; remove them"))
+	case strings.ContainsAny(script, "'\"`(){}<>|&;") && hasSyntaxError(script):
+		return cannotRun(label, errors.New("/bin/sh finds a syntax error in the script; check its quotation marks, and run syntax of bash with bash -c"))
 	}
 	return nil
 }
