@@ -3,21 +3,15 @@ package doctor
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
-	"sync"
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/agent/internal/hostaddr"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/swim"
 )
-
-// bridges matches interfaces that connect containers or virtual machines on this host.
-var bridges = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(docker0|br-[0-9a-f]{12}|cni0|cbr0|podman\d+|virbr\d+|lxcbr\d+|lxdbr\d+)$`)
-})
 
 // address judges the advertised address.
 func (c *conclusion) address() {
@@ -138,7 +132,7 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 	seenAs := func(p *peer) string { return netip.AddrPortFrom(p.seenAs, port).String() + l.orNetwork(p.seenAs) }
 	isAloneOnLink := len(c.where(isOnLink)) == 0 && (l.alone || !l.quick)
 	switch {
-	case bridges().MatchString(l.link.name) && (p != nil || isAloneOnLink):
+	case hostaddr.IsGuestBridge(l.link.name) && (p != nil || isAloneOnLink):
 		remedy = "if the members are on other hosts, set -bind to the address of another interface" + restartsHere
 		if l.configured || l.AdvertiseNetwork.IsValid() {
 			// The present network may contain both the members and the bridge.

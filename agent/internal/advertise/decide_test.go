@@ -136,6 +136,18 @@ var histories = []struct{ name, setting, start, inputs string }{
 		wait 25s
 		unreached 172.17.0.1
 		host docker own => logPresent ask`},
+	{"container lists docker0 while the lease is missing", "", "172.17.0.1", `
+		host docker own
+		listed 10.9.0.3 => yield 10.9.0.3
+		host docker => logMissing
+		listed 172.17.0.1 => logDisagree
+		host docker own => logPresent ask`},
+	{"container lists a bridge inside the network", "10.0.0.0/8", "10.9.0.3", `
+		reached
+		host own podman
+		wait 1h
+		host podman => logMissing
+		listed 10.88.0.1 => logDisagree`},
 	{"listed at an address of a NAT device", "", "10.9.0.3", `
 		host own
 		listed 198.51.100.9 => logDisagree

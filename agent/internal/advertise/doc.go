@@ -22,7 +22,8 @@
 //	yield       A listing, within yieldTime of the start or a    the listed address
 //	            loss, unless it is outdated. Otherwise only if
 //	            no member reaches the address, the host
-//	            lacks it, or the corrected one is listed.
+//	            lacks it (but not to a bridge such as
+//	            docker0), or the corrected one is listed.
 //	retirement  A listing. An ack has arrived at the address,    none; the members drop the
 //	            or the operator has selected it on this host.    listed address
 //
