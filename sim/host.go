@@ -65,6 +65,7 @@ type machine struct {
 	callers map[swim.Exchange]caller // accepted streams without a reply so far
 	dialled map[swim.Exchange]int64  // dialled streams in progress, and since when
 	open    openStreams              // accepted streams, for their limits
+	sent    string                   // name of the last event of Operator.sendEvent
 	heard   map[string]int           // received user events, by name
 	answers map[answer]int           // replies to queries of this host
 	ring    *envelope.Keyring        // made of keys; nil with Direct

@@ -122,7 +122,13 @@ func (w *World) member(viewer, i int) *membership.Member {
 
 // sendEvent sends a user event from host i, if it is up.
 func (p *Operator) sendEvent(i int) {
-	_ = p.World.Event(i, fmt.Sprintf("e%d-%d", p.World.Now(), i), []byte("payload"))
+	name := fmt.Sprintf("e%d-%d", p.World.Now(), i)
+	if p.World.hosts[i].sent == name {
+		// Two faults coincide. The checkers would take a second event for a duplicate.
+		return
+	}
+	p.World.hosts[i].sent = name
+	_ = p.World.Event(i, name, []byte("payload"))
 }
 
 // sendQuery sends a query from host i, if it is up.

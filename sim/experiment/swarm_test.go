@@ -47,6 +47,7 @@ func repeatTrials(t *testing.T, trials []failedTrial) {
 
 func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 	repeatTrials(t, []failedTrial{
+		{97143004, 5, "two faults sent events with the same name in the same millisecond"},
 		{5812, 10, "an event from the startup buffer counted as new"},
 		{6610001005, 12, "a receiver that had not joined yet gossiped an earlier event"},
 		{5800394005, 5, "a clock was behind, and the agent had taken itself for its first peer"},
