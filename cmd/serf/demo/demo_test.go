@@ -21,7 +21,6 @@ import (
 	"go.uber.org/goleak"
 
 	"serf/sim/real/process"
-	"serf/sim/testutil"
 )
 
 const testTimeout = time.Minute

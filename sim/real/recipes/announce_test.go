@@ -50,7 +50,8 @@ func testDrain(s *site) {
 	webs[0].expect(metrics, 1)
 	lb.await("serf members -name=web1", " alive +down_http=80,drain_http=disk,role=web\n")
 
-	webs[0].sh(strings.TrimPrefix(s.printed(s.heading, "sudo serf tags -delete"), "sudo ")) // too early
+	// The drain ends too early.
+	webs[0].sh(strings.TrimPrefix(s.printed(s.heading, "sudo serf tags -delete"), "sudo "))
 	lb.await("serf members -name=web1", " alive +down_http=80,role=web\n")
 	webs[0].await(metrics, `^serf_check_up\{check="http"\} 0\n$`)
 	webs[0].expect("curl -sS 127.0.0.1:7380/v1/tags", 0, `"port_http":"80"`)
