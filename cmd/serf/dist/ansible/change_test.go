@@ -41,8 +41,10 @@ serf_files:
 		s.on("web1", "! serf info")
 	})
 	s.step("remove", func(s *site) {
-		s.write("host_vars/web1.yml", "")
+		s.on("web1", "ln -s /etc/serf /opt/link")
+		s.write("host_vars/web1.yml", "serf_tags:\n"+file("dest: /opt/link/crt, owner: _serf, mode: '0600', src: crt"))
 		s.play("")
+		s.on("web1", "test -e /etc/serf/crt; test ! -e /etc/serf/key")
 		s.on("web1", `test "$(serf tags -list)" = mine=1; test ! -e /etc/serf/token; ! grep log_level /etc/serf/serf.json`)
 		s.wants(s.on("web1", "cat /opt/existing"), s.local("cat text"))
 	})
@@ -52,6 +54,7 @@ serf_files:
 		s.keeps("web1", func() { s.play("") })
 		s.on("web1", "dpkg --purge serf; rm -r /etc/serf /var/cache/serf-ansible.deb")
 		s.on("lb1", "serf force-leave -prune web1")
+		s.on("web2", "echo 127.0.0.1 renamed >>/etc/hosts; hostname renamed") // which the agent does not notice
 		s.keeps("lb1 web1 web2", func() { s.play("") })
 		s.wantsMembers(2)
 	})
@@ -66,7 +69,7 @@ func TestMistakeBreaksOnlyOneHost(t *testing.T) {
 	for _, mistake := range []struct{ name, settings, message string }{
 		{"label", "{checks: [ssh=tcp], cluster_label: a}", "do not form one cluster"},
 		{"check", "{checks: ['ssh=exec:false']}", "ssh worked before the change"},
-		{"port in use", "{checks: [ssh=tcp], http_addr: '10.0.0.4:22'}", "address already in use"},
+		{"port of root", "{checks: [ssh=tcp], http_addr: '127.0.0.1:81'}", "bind: permission denied"},
 	} {
 		s.step(mistake.name, func(s *site) {
 			s.write("group_vars/serf.yml", service+mistake.settings)
@@ -119,6 +122,17 @@ func TestNextRunFinishesAnInterruptedRun(t *testing.T) {
 	interrupt("systemctl", "restart")
 	s.play("")
 	s.on("web1", "serf info -rpc-addr=127.0.0.1:7000")
+
+	// The connection to web1 breaks in the middle of its change.
+	s.write("group_vars/serf.yml", "serf_tags: {a: b}")
+	s.put("web1", "/usr/sbin/systemctl", `#!/bin/sh
+		if [ "$1" = daemon-reload ]; then rm "$0"; set -- kill --signal=KILL ssh; fi
+		exec /usr/bin/systemctl "$@"`)
+	s.on("web1", "chmod +x /usr/sbin/systemctl")
+	s.keeps("web2", func() { s.fails("", "UNREACHABLE") })
+	s.on("web1", "systemctl restart ssh")
+	s.play("")
+	s.on("lb1 web1 web2", "serf tags -list | grep a=b")
 
 	s.newVersion()
 	s.keeps("web2", func() { interrupt("deb-systemd-invoke", "restart") })

@@ -2,13 +2,15 @@
 # Sets up, changes and upgrades the agents of the group "serf". docs/ansible.md is the guide.
 # Only the name of this file and the six variables are public. The logic starts in files/main.py.
 - name: Read the inventory
-  hosts: localhost
+  hosts: all:localhost
   gather_facts: false
+  any_errors_fatal: true
   tasks:
-    - name: Require the group serf
+    - name: Require the group serf  # noqa run-once
       ansible.builtin.fail:
-        msg: The inventory has no host in the group "serf". Check the file that you pass with -i.
-      when: not groups.get('serf')
+        msg: The run has no host in the group 'serf'. Check the inventory, -i and --limit.
+      run_once: true
+      when: not groups.get('serf', []) | intersect(ansible_play_hosts_all)
 
 - name: Inspect all hosts
   hosts: serf

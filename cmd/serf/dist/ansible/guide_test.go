@@ -25,6 +25,7 @@ func TestGuideSetsUpExtendsAndUpgradesACluster(t *testing.T) {
 	s.step("add a host after a rotation", func(s *site) {
 		key := s.rotate("lb1")
 		s.edit("web2:", "web2:\n    web3:")
+		s.write("group_vars/all.yml", "ansible_host: '{{ inventory_hostname }}'")
 		s.keeps(first, func() { s.play("--limit web3 --diff -vvv") })
 		s.wantsMembers(4)
 		s.wants(s.on("web3", "cat /etc/serf/gossip.key"), key)

@@ -17,13 +17,14 @@ func TestInspectionRejectsWrongValues(t *testing.T) {
 	s := newSite(t, "lb1", "web1", "web2")
 	s.local(`dpkg-deb -R bin/*.deb arm; sed -i 's/^Architecture:.*/Architecture: s390x/' arm/DEBIAN/control; dpkg-deb -Znone -b arm`)
 	const rest = "owner: root, mode: '0600', content: " + secret
+	const dropIn = "/etc/systemd/system/serf.service.d/root"
 	for _, pair := range [][2]struct{ variables, message string }{
 		{{"serf_network: 0.0.0.0/0", "matches several interfaces: docker0, eth0"}, {"serf_network: 172.17.0.0/16", "does not lead to the seed"}},
 		{{"serf_network: 10.0.0.0", "is not a network"}, {"serf_network: 10.9.0.0/24", "has no address in"}},
 		{{"serf_seeds: []", "serf_seeds is required"}, {"serf_seeds: 10.0.0.2", "must be a list"}},
 		{{"serf_seeds: [lb1]", "is not an IP address"}, {"serf_package: none.deb", "matches 0 files"}},
 		{{"serf_package: inventory.yml", "is not a package"}, {"serf_package: arm.deb", "is for s390x"}},
-		{{"serf_tag: {a: b}", "serf_tag is not known"}, {"serf_tags: {a: 1.10}", "in quotes"}},
+		{{"serf_tag: {a: b}", "serf_tag is not known"}, {"serf_tags: {a: 010}", "in quotes"}},
 		{{"serf_tags: {port_http: http}", "must be a port"}, {"serf_tags: {a: " + strings.Repeat("x", 600) + "}", "512"}},
 		{{"serf_settings: {log_levl: info}", "log_levl"}, {"serf_settings: {Encrypt_Key: " + secret + "}", "Remove 'encrypt_key'"}},
 		{{"serf_settings: {tags: {a: b}}", "to serf_tags"}, {"serf_settings: {rpc_anonymous: read}", "lock the playbook out"}},
@@ -32,6 +33,9 @@ func TestInspectionRejectsWrongValues(t *testing.T) {
 		{{file("dest: /etc/serf/gossip.key, " + rest), "manages this path"}, {file("dest: /usr/bin/serf, " + rest), "belongs to the package"}},
 		{{file("dest: /etc/sudoers.d/a, " + rest), "syntax error"}, {file("dest: /etc, " + rest), "a folder or a link"}},
 		{{file("dest: /a, "+rest) + "\nserf_settings: {rpc_auth_file: /a}", "permission denied"}, {file("dest: /a, "+rest) + "\nserf_settings: {event_handlers: [/a]}", "cannot be run"}},
+		{{file("dest: " + dropIn + ".conf, " + rest), "would ignore line 1"}, {file("dest: " + dropIn + ", " + rest), "End the name with .conf"}},
+		{{"serf_settings: {event_handlers: [/usr/lib/serf/install-archive http]}", "needs /etc/serf/apps/http.conf"}},
+		{{"ansible_host: lb1", "lb1, web1 lead to the same host"}},
 		{{"serf_tags: {a: '{{ typo }}'}", "'typo' is undefined"}, {file("dest: '{{ other }}', " + rest), "'other' is undefined"}},
 		{{"serf_settings: {node_name: lb1}", "lb1, web1 would have the same name"}},
 		{{"serf_seeds: [10.0.0.2, 10.0.0.33]", "10.0.0.33 in serf_seeds"}},
@@ -61,4 +65,5 @@ func TestInspectionRejectsUnsuitableHosts(t *testing.T) {
 
 	s.edit("serf:", "sref:")
 	s.rejects("", "no host in the group")
+	s.rejects("--limit web1", "no host in the group")
 }

@@ -11,6 +11,10 @@ func TestClusterOwnsTheKey(t *testing.T) {
 		s.on("web2", "systemctl stop serf")
 		key := s.rotate("lb1")
 		s.on("web2", "systemctl start serf")
+		const onlyOldKey = "lb1: {ansible_port: 23}\n    web1: {ansible_port: 23}\n    web3:"
+		s.edit("lb1:\n    web1:", onlyOldKey)
+		s.rejects("--limit web2,web3", "lb1, web1 may have a later key")
+		s.edit(onlyOldKey, "lb1:\n    web1:")
 		s.wants(s.play("-vvv"), "has missed a rotation")
 		s.wantsMembers(3)
 		s.wants(s.on("web2", "cat /var/lib/serf/keyring.json"), key)
@@ -31,6 +35,13 @@ func TestClusterOwnsTheKey(t *testing.T) {
 		s.edit(hosts, "web3:")
 		s.rejects("", "list all hosts of the cluster")
 		s.edit("web3:", hosts+"\n    web3:")
+	})
+	s.step("the hosts outside the limit cannot be evaluated", func(s *site) {
+		s.write("host_vars/lb1.yml", "ansible_port: '{{ typo }}'")
+		s.write("host_vars/web1.yml", "ansible_port: 23")
+		s.write("host_vars/web2.yml", "ansible_port: 23")
+		s.rejects("--limit web3", "lb1, web1, web2 cannot be inspected")
+		s.local("rm -r host_vars")
 	})
 	s.step("a seed outside the limit is dead", func(s *site) {
 		s.on("web1", "ip link set eth0 down")

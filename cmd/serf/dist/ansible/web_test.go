@@ -91,11 +91,14 @@ func TestSiteKeepsServing(t *testing.T) {
 	})
 	s.step("replace the signer", func(s *site) {
 		s.write("allowed_signers", s.on("lb1", "cd /root; rm ci.key; "+s.block("deploy.md", "### 1. Create a key")))
-		s.wants(s.play(""), "release that version again")
+		s.wants(s.play(""), "release that version again", "a signer is added")
 		s.on("lb1", release+"v2")
 	})
 	s.step("lock serf render out", func(s *site) {
 		s.write("host_vars/lb1.yml", "serf_settings: {rpc_addr: '127.0.0.1:7000'}")
-		s.fails("", "serf render")
+		s.on("lb1", "serf tags -delete lists_http") // so that doctor does not miss the list
+		s.fails("", "no longer reports that serf render keeps")
+		s.on("lb1", "echo SERF_RPC_ADDR=127.0.0.1:7000 >>/etc/serf/render/nginx.conf; systemctl restart serf-render@nginx")
+		s.play("")
 	})
 }

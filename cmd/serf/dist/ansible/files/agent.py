@@ -59,9 +59,12 @@ class Agent:
         return services(self.alive().get(self.name, {}).get("tags", {}), "port_")
 
     def findings(self):
-        """Returns the warnings and failures of serf doctor."""
-        checks = self.ask("doctor", check=False)["checks"]
-        return [check for check in checks if check["result"] in ("warn", "fail")]
+        findings = self.ask("doctor", check=False)["checks"]
+        for finding in findings:
+            # Past crashes remain a failure for minutes, and would fail the run that has ended them.
+            if finding["id"] == "failures" and finding["result"] == "fail":
+                finding["result"] = "warn"
+        return findings
 
     def require_no_release(self):
         tags = {tag for member in self.alive().values() for tag in member["tags"]}

@@ -7,20 +7,26 @@ import os
 from host import Stop, digest
 
 
-def main(plans, surveys):
+def main(listed, plans, surveys):
     """plans has name, output and error of each host in the run, and surveys has the other hosts."""
     run = {name: json.loads(output) if output else {"problem": error or "Python has failed."}
            for name, output, error in plans}
     hosts = {**run, **{name: json.loads(output) for name, output in surveys if output}}
-    silent = [name for name, output in surveys if not output]
+    silent = [name for name in listed if name not in hosts]
     problems = group(hosts, lambda h: h.get("problem"))
     if problems:
-        raise Stop(" ".join(f"{', '.join(names)}: {text}" for text, names in problems.items()))
+        raise Stop(*(f"{', '.join(names)}: {text}" for text, names in problems.items()))
+
+    for names in group(hosts, lambda h: h["identity"]).values():
+        if len(names) > 1:
+            raise Stop(f"{', '.join(names)} lead to the same host. Give each its own ansible_host.")
 
     key = find_key(hosts) or create_key(hosts, silent)
     require_unique_names(run, hosts)
     if not silent:
         require_seeds(run, hosts)
+    elif any(h["key"] != key for h in run.values()):
+        require_witness(key, hosts, silent)
     for h in run.values():
         if h["key"] not in (None, key):
             h["changes"].append("replace the key, because the host has missed a rotation")
@@ -33,8 +39,8 @@ def main(plans, surveys):
     members = [final_name(h) for name, h in hosts.items() if name in run or is_joined(h)]
     return {
         "changes": {name: h["changes"] for name, h in run.items()},
-        "order": {"together": [name for name in changing if not run[name]["name"]],
-                  "serial": [name for name in changing if run[name]["name"]]},
+        "order": {"together": [name for name in changing if not is_running(run[name])],
+                  "serial": [name for name in changing if is_running(run[name])]},
         "orders": {name: {"key": key, "old_key": h["key"], "package": h["package"],
                           "peers": peers(h, hosts), "members": members} for name, h in run.items()},
     }
@@ -47,6 +53,10 @@ def group(hosts, value):
         if value(h):
             groups[value(h)].append(name)
     return groups
+
+
+def is_running(h):
+    return h["name"] is not None
 
 
 def is_joined(h):
@@ -76,11 +86,19 @@ def find_key(hosts):
                "its agent, and delete /var/lib/serf/keyring.json and /etc/serf/gossip.key there.")
 
 
+def require_witness(key, hosts, silent):
+    """An agent that is stopped, or has not joined since its start, may have missed a rotation."""
+    if not any(h["key"] == key and h["view"] in ("joined", "isolated") for h in hosts.values()):
+        raise Stop("Cannot tell which key is right: no agent that has joined the cluster responds, "
+                   f"and {', '.join(silent)} may have a later key. Make one of these hosts "
+                   "reachable, or remove them from the inventory if they are gone for good.")
+
+
 def create_key(hosts, silent):
     if silent:
         raise Stop(f"No key was found, but {', '.join(silent)} cannot be inspected, and may have "
                    "one. A new cluster gets its key only if all hosts of the inventory respond.")
-    used = [name for name, h in hosts.items() if h["name"] or h["known_keys"]]
+    used = [name for name, h in hosts.items() if is_running(h) or h["known_keys"]]
     if used:
         raise Stop(f"No key was found, but the cluster is not new: {', '.join(used)} had a key. "
                    "Restore /etc/serf/gossip.key on one host.")
@@ -106,10 +124,12 @@ def require_seeds(run, hosts):
     known = alive.union(*(h["addresses"] for h in hosts.values()))
     started = alive.union(*(h["addresses"] for h in run.values()))
     for name, h in run.items():
-        for seed in set(h["seeds"]) - known:
-            raise Stop(f"{name}: {seed} in serf_seeds is not the address of a host in the "
+        unknown = [seed for seed in h["seeds"] if seed not in known]
+        if unknown:
+            raise Stop(f"{name}: {unknown[0]} in serf_seeds is not the address of a host in the "
                        "inventory. Correct it, or list all hosts of the cluster.")
-        if not h["name"] and not (started & set(h["seeds"]) and started - set(h["addresses"])):
+        can_join = started & set(h["seeds"]) and started - set(h["addresses"])
+        if not is_running(h) and not can_join:
             raise Stop(f"{name} would have no agent to join. Include a seed in the run, and "
                        "at least two hosts.")
 

@@ -10,6 +10,6 @@ def main(inventory, orders):
         failures = [verify.describe(f) for f in findings if f["result"] == "fail"]
         if failures:
             raise Stop("serf doctor has failed: " + "; ".join(failures))
-        return [verify.describe(f) for f in findings]
+        return sorted({verify.describe(f) for f in findings if f["result"] == "warn"})
 
     return verify.eventually(examine)

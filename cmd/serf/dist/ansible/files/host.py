@@ -19,7 +19,7 @@ STATE = "/etc/serf/ansible/state"
 
 
 class Stop(Exception):
-    """Stop ends the run with a message, which must contain no secret."""
+    """Stop ends the run with one or more messages, which must contain no secret."""
 
 
 class Busy(Stop):

@@ -37,5 +37,6 @@ try:
         host.lock()
     json.dump(importlib.import_module(sys.argv[1]).main(**arguments), sys.stdout)
 except (host.Stop, OSError) as error:
-    print(" ".join(str(error).split()), file=sys.stderr)
+    for message in error.args if isinstance(error, host.Stop) else [str(error)]:
+        print(" ".join(message.split()).replace('"', "'"), file=sys.stderr)
     sys.exit(os.EX_TEMPFAIL if isinstance(error, host.Busy) else 1)

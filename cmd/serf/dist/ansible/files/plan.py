@@ -20,7 +20,8 @@ class Plan:
         state = host.state()
         self.wanted = wanted = Wanted(**inventory)
         self.write = [path for path, file in wanted.files.items() if not is_current(path, file)]
-        self.delete = [path for path in state["files"] if path not in wanted.files]
+        kept = set(map(os.path.realpath, wanted.files))  # /lib/x and /usr/lib/x are one file
+        self.delete = [path for path in state["files"] if os.path.realpath(path) not in kept]
 
         tags = agent.Agent().tags() if agent.is_running() else host.read_json(host.TAGS)
         self.set_tags = {name: value for name, value in wanted.tags.items()
@@ -83,11 +84,11 @@ def main(inventory, diff):
         changes.append("enable the agent")
     if facts["unfinished"]:
         changes.append("finish and verify the change of an earlier run")
-    signers = host.read(current.get("allowed_signers_file", "")).split()
-    if set(signers) - set(plan.content(settings["allowed_signers_file"]).split()):
-        changes.append("NOTE: a signer is removed or changed. If it has signed the wanted version, "
-                       "release that version again. Otherwise a broken release is not reverted.")
-    return {**facts, "changes": changes, "new_name": settings["node_name"],
+    changes += describe_signers(host.read(current.get("allowed_signers_file", "")),
+                                plan.content(settings["allowed_signers_file"]))
+    # A running agent takes a new host name only at its next start.
+    starts = version or plan.restart or not facts["name"]
+    return {**facts, "changes": changes, "new_name": settings["node_name"] if starts else facts["name"],
             "addresses": own + re.findall(r"^[\d.]+(?=:|$)", settings["advertise"]),  # behind NAT
             "seeds": plan.wanted.seeds,
             "package": version and host.digest(host.read(host.PACKAGE))}
@@ -99,6 +100,15 @@ def describe_package(version):
         return "install serf " + version
     order = host.run("dpkg", "--compare-versions", version, "lt", installed, check=False)
     return f"{'DOWNGRADE' if order.returncode == 0 else 'upgrade'} serf {installed} to {version}"
+
+
+def describe_signers(*contents):
+    old, new = (set(re.findall(rb"(?m)^[ \t]*([^#\s].*\S)", content)) for content in contents)
+    if old - new:
+        yield ("NOTE: a signer is removed or changed. If it has signed the wanted version, "
+               "release that version again. Otherwise a broken release is not reverted.")
+    if old and new - old:
+        yield "NOTE: a signer is added. If you have revoked it on the host, revoke it in serf_files."
 
 
 def current_settings():

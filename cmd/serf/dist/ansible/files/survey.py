@@ -15,11 +15,13 @@ def main():
     state = host.state()
     facts = {
         "addresses": [address["local"] for _, address in addresses()],
+        "identity": host.digest(repr([os.uname().nodename, [a["local"] for _, a in addresses()]])),
         "key": primary_key(),
         "key_file": host.read(host.KEY).decode().strip(),
         "known_keys": state["keys"],
         "unfinished": state["before"] is not None,
         "name": None,  # of the running agent
+        "view": None,
         "alive": {},  # the IP addresses of the members, by name
     }
     if agent.is_running():
@@ -28,7 +30,7 @@ def main():
         except host.Stop as error:
             raise host.Stop("The agent does not respond. Stop it with sudo systemctl stop serf, "
                             f"and repeat the run. {error}") from None
-        facts["name"] = running.name
+        facts.update(name=running.name, view=running.info["view"]["state"])
         for name, member in running.alive().items():
             facts["alive"][name] = member["addr"].rpartition(":")[0].strip("[]")
     return facts
@@ -53,8 +55,9 @@ def other_setup():
     if host.unit("LoadState") == "masked":
         return "serf.service is masked. Unmask it, or remove the host from the inventory."
     if os.path.exists(host.STATE):
-        for path in set(configs) - {host.CONFIG}:
-            return f"Move the settings of {path} to serf_settings, and delete that file."
+        further = sorted(set(configs) - {host.CONFIG})
+        if further:
+            return f"Move the settings of {further[0]} to serf_settings, and delete that file."
     else:
         signs += configs + [host.KEY, "/var/lib/serf/*", host.DROP_INS + "*.conf"]
     found = [path for sign in signs for path in glob.glob(sign)] + list(other_agents())

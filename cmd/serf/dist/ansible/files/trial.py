@@ -20,6 +20,8 @@ def run(plan):
     try:
         version = unpack()
         require_named_files(plan)
+        copy_files(plan)
+        require_valid_system_files(plan.wanted.files)
         return version, validate(plan)
     except Stop as error:
         raise Stop(str(error).replace(ROOT, "").replace("==> ", "")) from None
@@ -54,7 +56,12 @@ def require_named_files(plan):
     """The agent starts without the script of a handler, and the next release would then fail."""
     files = plan.wanted.files
     texts = [json.dumps(plan.wanted.settings), plan.drop_ins]
-    texts += [f.content.decode(errors="replace") for f in files.values() if f.content[:2] == b"#!"]
+    texts += [file.content.decode(errors="replace") for path, file in files.items()
+              if file.content.startswith(b"#!") or path.startswith("/etc/serf/apps/")]
+    for service in re.findall(r"/usr/lib/serf/install-archive +([\w-]+)", texts[0]):
+        path = f"/etc/serf/apps/{service}.conf"
+        if path in plan.delete or not plan.content(path):
+            raise Stop(f"The handler with install-archive needs {path}. Add it to serf_files.")
     packaged = host.run("dpkg-query", "--listfiles", "serf", check=False).stdout.split()
     for path in PATH.findall(re.sub(r"(?m)^\s*#.*", "", "\n".join(texts))):
         if path in plan.delete:
@@ -68,9 +75,8 @@ def require_named_files(plan):
             raise Stop(f"{path} in serf_files belongs to the package. Choose another path.")
 
 
-def validate(plan):
-    user = plan.account("User")
-    uid, gid = ids(user, plan.account("Group"))
+def copy_files(plan):
+    uid, gid = ids(plan.account("User"), plan.account("Group"))
     os.chown(ROOT, 0, gid)
     os.chmod(ROOT, 0o750)
     os.chown(ROOT + "/var/lib/serf", uid, gid)
@@ -78,15 +84,34 @@ def validate(plan):
     os.chown(ROOT + "/run/serf", uid, gid)
     for path, file in plan.wanted.files.items():
         host.write(ROOT + path, *file)
-        # A broken rule can lock the playbook and the operator out.
-        if path.startswith("/etc/sudoers") and host.run("visudo", "-cf", ROOT + path, check=False).returncode:
-            raise Stop(f"{path} in serf_files has a syntax error. Test it with visudo -cf.")
     host.write(ROOT + host.KEY, base64.b64encode(os.urandom(32)), *ids("root", "_serf"), 0o640)
     host.write(ROOT + host.TAGS, json.dumps(plan.tags).encode(), uid, gid)
     for path in host.DEFAULTS, host.CONFIG:
         file = host.Path(ROOT + path)
         file.write_text(PATH.sub(lambda match: copy_of(match[0]), file.read_text()))
 
+
+def require_valid_system_files(files):
+    for path in files:
+        # A broken rule can lock the playbook and the operator out.
+        if path.startswith("/etc/sudoers") and host.run("visudo", "-cf", ROOT + path, check=False).returncode:
+            raise Stop(f"{path} in serf_files has a syntax error. Test it with visudo -cf.")
+        if path.startswith(host.DROP_INS) and not path.endswith(".conf"):
+            raise Stop(f"systemd would ignore {path} in serf_files. End the name with .conf.")
+    if os.path.isdir(ROOT + host.DROP_INS):
+        folders = f"{ROOT}/etc/systemd/system:{ROOT}/usr/lib/systemd/system"
+        result = host.run("systemd-analyze", "verify", "--man=no", "serf.service", check=False,
+                          env={"SYSTEMD_UNIT_PATH": folders})
+        ignored = re.search(r"(?im)^(/\S+\.conf):(\d+):.*ignoring", result.stderr)
+        if ignored:
+            path, line = ignored.groups()
+            raise Stop(f"systemd would ignore line {line} of {path} in serf_files. Check its "
+                       "spelling and its section, such as [Service].")
+
+
+def validate(plan):
+    user = plan.account("User")
+    uid, gid = ids(user, plan.account("Group"))
     groups = host.run("id", "-G", user, check=False).stdout.split() or [str(gid)]
     for line in re.findall(r"(?m)^\s*SupplementaryGroups\s*=(.*)", plan.drop_ins):
         groups += [str(ids("root", group)[1]) for group in line.split()]

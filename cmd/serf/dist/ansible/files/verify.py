@@ -14,13 +14,21 @@ def observe(running):
     """Returns what works before a change. running is None if there is no agent."""
     if not running:
         return {"joined": False, "serving": [], "faults": None}
+    findings = running.findings()
     return {"joined": len(running.alive()) > 1, "serving": sorted(running.serving()),
-            "faults": [finding["id"] for finding in faults(running)]}
+            "faults": [f["id"] for f in findings if f["result"] == "fail"],
+            "lists": current_lists(findings), "renderers": renderers()}
 
 
-def faults(running):
-    # Doctor only warns if serf render has lost its agent, for example because of a new token.
-    return [f for f in running.findings() if f["result"] == "fail" or f["id"] == "render"]
+def current_lists(findings):
+    # A restarted agent knows nothing of a serf render that its new token or address locks out, so
+    # the only sign is that a finding is missing.
+    return [f["text"] for f in findings if f["text"].startswith("serf render keeps")]
+
+
+def renderers():
+    units = host.run("systemctl", "list-units", "--state=active,activating,failed", "serf-render@*")
+    return re.findall(r"serf-render@\S+", units.stdout)
 
 
 def describe(finding):
@@ -56,13 +64,20 @@ def main(inventory, orders):
             if "port_" + service in tags and "drain_" + service not in tags:
                 raise Stop(f"The service {service} worked before the change, but its check now says "
                            f"'{running.info.get('checks', {}).get(service)}'. Correct the "
-                           "inventory, or repair or drain the service. Then repeat the run.")
+                           "inventory, or repair or drain the service.")
 
     def has_no_new_fault(running):
         works(running)
-        for finding in faults(running):
-            if finding["id"] not in before["faults"]:
+        findings = running.findings()
+        for finding in findings:
+            if finding["result"] == "fail" and finding["id"] not in before["faults"]:
                 raise Stop("Since the change, serf doctor reports " + describe(finding))
+        lost = sorted(set(before["lists"]) - set(current_lists(findings)))
+        # After a failed run, the operator may have stopped a unit whose list is no longer needed.
+        if lost and set(before["renderers"]) <= set(renderers()):
+            raise Stop(f"Since the change, serf doctor no longer reports that {lost[0]}. If "
+                       "rpc_addr or the token has changed, give serf render the new value, and "
+                       "restart it.")
 
     eventually(works)
     if before["serving"]:

@@ -30,7 +30,8 @@ def ids(owner, group=None):
             return lookup(str(name))[2:4]
         except KeyError:
             if name != "_serf":
-                raise Stop(f"The user or group '{name}' does not exist. Create it first.") from None
+                raise Stop(f"The user or group '{name}' does not exist. Create it first, or name "
+                           "the agent's own, _serf.") from None
             return UNUSED_ID, UNUSED_ID
     uid, gid = find(pwd.getpwnam, owner)
     return uid, find(grp.getgrnam, group)[0] if group else gid
@@ -38,6 +39,7 @@ def ids(owner, group=None):
 
 class Wanted:
     def __init__(self, variables, packages, sources):
+        variables = {name: value for name, value in variables.items() if value is not None}
         for name, value in variables.items():
             # After a typo such as serf_tag, the run would remove all tags.
             if name not in TYPES:
@@ -90,8 +92,8 @@ def parse_settings(given, network, seeds):
 
 
 def parse_tag(name, value):
-    # YAML reads no as False, and 1.10 as 1.1.
-    if type(value) not in (str, int):
+    # YAML reads no as False, 1.10 as 1.1, and 010 as 8.
+    if not isinstance(value, str) and not name.startswith("port_"):
         raise Stop(f"Put the value of '{name}' in serf_tags in quotes.")
     if not name or "=" in name or name.startswith(("down_", "deploying_")):
         raise Stop(f"serf_tags cannot set a tag with the name '{name}'.")
@@ -104,7 +106,7 @@ def parse_files(entries, sources):
     files = {}
     for number, entry in enumerate(entries, 1):
         fields = set(entry) - {"group"} if isinstance(entry, dict) else set()
-        if fields ^ {"dest", "owner", "mode"} not in ({"src"}, {"content"}):
+        if fields not in ({"dest", "owner", "mode", "src"}, {"dest", "owner", "mode", "content"}):
             raise Stop(f"Entry {number} of serf_files needs dest, owner, mode, and either src or "
                        "content. The only other field is group.")
         path = str(entry["dest"])
@@ -130,7 +132,7 @@ def parse_file(path, entry, sources):
     if "src" in entry:
         source = next(sources)[1:]
         if source == "missing":
-            raise Stop("src is not a file. A relative path begins in the inventory's folder.")
+            raise Stop(f"src is not a file: '{entry['src']}', relative to the inventory's folder.")
         content = base64.b64decode(source)
     elif isinstance(entry["content"], str):
         content = entry["content"].encode()

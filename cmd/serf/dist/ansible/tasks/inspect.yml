@@ -62,19 +62,10 @@
   no_log: true
 
 - name: Look at the hosts outside --limit  # noqa run-once
-  ansible.builtin.command:
-    argv: [/usr/bin/python3, -Ic, "{{ _serf_main }}", survey]
-    stdin: "{{ {'code': _serf_code} | to_json }}"
+  ansible.builtin.include_tasks: survey.yml
   loop: "{{ groups.serf | reject('in', ansible_play_hosts_all) | list }}"
-  delegate_to: "{{ item }}"
+  loop_control: {loop_var: _serf_other}
   run_once: true
-  register: _serf_others
-  ignore_unreachable: true
-  ignore_errors: true  # otherwise an unreachable host ends the play all the same
-  changed_when: false
-  failed_when: false
-  check_mode: false
-  no_log: true
 
 - name: Find the key and the order of the hosts  # noqa run-once
   vars:
@@ -82,15 +73,13 @@
     ansible_connection: local
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     _serf_plans: "{{ ansible_play_hosts_all | map('extract', hostvars, '_serf_plan') | list }}"
-    _serf_surveys: "{{ _serf_others.results | default([]) }}"
   ansible.builtin.command:
     argv: ["{{ ansible_playbook_python }}", -Ic, "{{ _serf_main }}", decide]
     stdin: >-
-      {{ {'code': _serf_code,
+      {{ {'code': _serf_code, 'listed': groups.serf,
           'plans': ansible_play_hosts_all | zip(_serf_plans | map(attribute='stdout', default=''),
                                                _serf_plans | map(attribute='stderr', default='')) | list,
-          'surveys': _serf_surveys | map(attribute='item')
-                     | zip(_serf_surveys | map(attribute='stdout', default='')) | list} | to_json }}
+          'surveys': _serf_surveys | default([])} | to_json }}
   delegate_to: localhost
   run_once: true
   register: _serf_decision
@@ -100,8 +89,9 @@
   no_log: true
 
 - name: Stop if the inspection has found a problem  # noqa run-once
-  ansible.builtin.fail:
-    msg: "No host was changed. {{ _serf_decision.get('stderr') or _serf_decision.get('msg') }}"
+  ansible.builtin.debug:  # which prints one problem per line, unlike fail
+    msg: "{{ ['No host was changed.'] + (_serf_decision.get('stderr_lines') or [_serf_decision.get('msg')]) }}"
+  failed_when: true
   run_once: true
   when: _serf_decision.get('rc') != 0
 

@@ -17,5 +17,7 @@
 
 - name: Stop if the step has failed
   ansible.builtin.fail:
-    msg: "{{ _serf_result.get('stderr') or _serf_result.get('msg') }}"
+    msg: >-
+      {{ _serf_result.get('stderr') or _serf_result.get('msg') }}
+      (The run stops here. When you have corrected the cause, the next run finishes the work.)
   when: _serf_result.get('rc') != 0

@@ -1,6 +1,7 @@
 ---
 # Without pipelining, Ansible writes the input of a step, which has the key, to temporary files.
 ansible_pipelining: true
+ansible_ssh_pipelining: true
 ansible_python_interpreter: /usr/bin/python3
 
 _serf_main: "{{ lookup('file', playbook_dir + '/files/main.py') }}"
