@@ -8,6 +8,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // services returns a checked cluster of agents with retry_join. The first hosts are the seeds, and
@@ -28,7 +29,7 @@ func services(t *testing.T, o Options, seeds, history int) *World {
 	})
 	form(t, w)
 	for k := range history {
-		must(t, w.Event(0, fmt.Sprint("history-", k), make([]byte, 240)))
+		testutil.Require(t, w.Event(0, fmt.Sprint("history-", k), make([]byte, 240)))
 		w.Run(10 * time.Millisecond)
 	}
 	w.Run(15 * time.Second)
@@ -52,13 +53,13 @@ func TestRestartBehindASlowLinkRunsNoEventAgain(t *testing.T) {
 		w := services(t, Options{Seed: seed, Hosts: 2, Skew: time.Duration(seed/4) * time.Hour}, 1, 200)
 		w.Throttle(1, 256e3)
 		for k := range 5 {
-			must(t, w.Event(0, fmt.Sprint("recent-", k), nil))
+			testutil.Require(t, w.Event(0, fmt.Sprint("recent-", k), nil))
 			w.Run(500 * time.Millisecond)
 		}
 		w.Crash(1)
-		must(t, w.Start(1))
+		testutil.Require(t, w.Start(1))
 		dials := int(seed % 2)
-		must(t, w.Join(dials, 1-dials))
+		testutil.Require(t, w.Join(dials, 1-dials))
 		w.Run(time.Minute)
 		agree(t, w, "after the restart", time.Minute)
 		for k := range 5 {
@@ -72,10 +73,10 @@ func TestClockStepOfACutOffSenderRollsNothingBack(t *testing.T) {
 		w := services(t, Options{Seed: 1, Hosts: 3}, 1, 0)
 		got := deploys(w)
 		w.Partition(2)
-		must(t, w.Deploy(2, "deploy", "old"))
+		testutil.Require(t, w.Deploy(2, "deploy", "old"))
 		for _, version := range []string{"v1", "v2", "v3"} {
 			w.Run(7 * time.Second)
-			must(t, w.Deploy(0, "deploy", version))
+			testutil.Require(t, w.Deploy(0, "deploy", version))
 		}
 		w.StepClock(2, step)
 		w.Run(5 * time.Second)
@@ -95,10 +96,10 @@ func TestEventFromTheSocketOfAPausedHostReplacesNoNewerOne(t *testing.T) {
 	got := deploys(w)
 	w.Partition(2)
 	w.Freeze(1, 10*time.Second)
-	must(t, w.Event(0, "other", nil))
-	must(t, w.Deploy(0, "deploy", "v1"))
+	testutil.Require(t, w.Event(0, "other", nil))
+	testutil.Require(t, w.Deploy(0, "deploy", "v1"))
 	w.Run(5 * time.Second)
-	must(t, w.Deploy(2, "deploy", "v2"))
+	testutil.Require(t, w.Deploy(2, "deploy", "v2"))
 	w.Run(15 * time.Second)
 	w.Heal()
 	w.Run(time.Minute)
@@ -113,11 +114,11 @@ func TestEventFromTheStartupBufferKeepsItsAge(t *testing.T) {
 	got := deploys(w)
 	w.AddRule(&Rule{From: []int{1}, Cut: true})
 	w.Crash(1)
-	must(t, w.Start(1))
+	testutil.Require(t, w.Start(1))
 	w.Run(time.Second)
-	must(t, w.Deploy(0, "deploy", "v1"))
+	testutil.Require(t, w.Deploy(0, "deploy", "v1"))
 	w.Run(7 * time.Second)
-	must(t, w.Deploy(1, "deploy", "v2"))
+	testutil.Require(t, w.Deploy(1, "deploy", "v2"))
 	w.Run(10 * time.Second)
 	if !slices.Equal(got[1], []string{"v2"}) {
 		t.Errorf("the restarted host has run %v", got[1])
@@ -132,15 +133,15 @@ func TestEventsOfACutOffSenderArriveOverASlowLink(t *testing.T) {
 		w.Throttle(2, 128e3)
 		w.Partition(2)
 		for k := range 10 {
-			must(t, w.Event(0, fmt.Sprint("before-", k), nil))
+			testutil.Require(t, w.Event(0, fmt.Sprint("before-", k), nil))
 		}
 		w.Run(time.Minute)
 		w.Crash(1)
-		must(t, w.Start(1))
-		must(t, w.Join(1, 0))
+		testutil.Require(t, w.Start(1))
+		testutil.Require(t, w.Join(1, 0))
 		for k := range 5 {
 			w.Run(200 * time.Millisecond)
-			must(t, w.Event(2, fmt.Sprint("after-", k), nil))
+			testutil.Require(t, w.Event(2, fmt.Sprint("after-", k), nil))
 		}
 		w.Run(15 * time.Second)
 		w.Heal()
@@ -157,14 +158,14 @@ func TestStepOfTheClockAfterAJoinRunsNoOldEvent(t *testing.T) {
 		w := services(t, Options{Seed: seed, Hosts: 2, Snapshots: seed == 0}, 1, 600)
 		w.Throttle(1, 1e6)
 		w.Crash(1)
-		must(t, w.Start(1))
+		testutil.Require(t, w.Start(1))
 		old := 0
 		w.Observe = func(_ int, e *membership.Effect) {
 			if e.Kind == membership.EffectEvent && e.Event.Type == eventbus.User {
 				old++
 			}
 		}
-		must(t, w.Join(1, 0))
+		testutil.Require(t, w.Join(1, 0))
 		for len(w.View(1).Members) < 2 {
 			w.Run(10 * time.Millisecond)
 		}
@@ -179,22 +180,22 @@ func TestStepOfTheClockAfterAJoinRunsNoOldEvent(t *testing.T) {
 // The sender has not joined yet, so its Lamport time is from before the first join of host 1.
 func TestReplayCatchesUpWithTheEventOfANewSender(t *testing.T) {
 	w, err := NewWorld(Options{Seed: 1, Hosts: 3, Network: lan, Snapshots: true})
-	must(t, err)
+	testutil.Require(t, err)
 	w.Check(Invariants(w)...)
-	must(t, w.Start(0))
+	testutil.Require(t, w.Start(0))
 	for _, name := range []string{"a", "b", "c"} {
-		must(t, w.Event(0, name, nil))
+		testutil.Require(t, w.Event(0, name, nil))
 	}
-	must(t, w.Start(1))
-	must(t, w.Join(1, 0))
+	testutil.Require(t, w.Start(1))
+	testutil.Require(t, w.Join(1, 0))
 	w.Run(time.Minute)
 	w.Crash(1)
-	must(t, w.Start(2))
-	must(t, w.Event(2, "new", nil))
-	must(t, w.Join(2, 0))
+	testutil.Require(t, w.Start(2))
+	testutil.Require(t, w.Event(2, "new", nil))
+	testutil.Require(t, w.Join(2, 0))
 	w.Run(time.Minute)
-	must(t, w.Start(1))
-	must(t, w.Join(1, 0))
+	testutil.Require(t, w.Start(1))
+	testutil.Require(t, w.Join(1, 0))
 	w.Run(2 * time.Minute)
 	if _, err := w.Settled(); err != nil || w.Violation() != nil || w.Heard(1, "new") != 1 {
 		t.Errorf("delivered %d times; error %v, violation %v", w.Heard(1, "new"), err, w.Violation())

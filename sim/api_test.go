@@ -125,11 +125,11 @@ func packageComment(t *testing.T, folder string) string {
 func sourceFiles(t *testing.T, folder string) (files []*ast.File) {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join("..", folder, "*.go"))
-	must(t, err)
+	testutil.Require(t, err)
 	for _, path := range paths {
 		if !strings.HasSuffix(path, "_test.go") {
 			f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments)
-			must(t, err)
+			testutil.Require(t, err)
 			files = append(files, f)
 		}
 	}
@@ -384,7 +384,7 @@ func TestAliasesOfInternalTypesAreDocumented(t *testing.T) {
 	load := compiled(t, "..", paths)
 	for _, path := range paths {
 		p, err := load.Import(path)
-		must(t, err)
+		testutil.Require(t, err)
 		if strings.Contains(packageComment(t, qualifier(p)), internalPart) {
 			continue
 		}
@@ -523,8 +523,8 @@ func typeCheck(t *testing.T, path, source string, imported *types.Package) *type
 	t.Helper()
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, "p.go", source, 0)
-	must(t, err)
+	testutil.Require(t, err)
 	p, err := (&types.Config{Importer: onlyImport{imported}}).Check(path, fset, []*ast.File{f}, nil)
-	must(t, err)
+	testutil.Require(t, err)
 	return p
 }

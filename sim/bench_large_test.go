@@ -10,6 +10,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // These benchmarks measure the simulator on one processor, with large clusters that have converged.
@@ -30,7 +31,7 @@ func sizes(b *testing.B, run func(b *testing.B, members int)) {
 func large(b *testing.B, members int) *World {
 	b.Helper()
 	w := newWorld(b, Options{Seed: 1, Hosts: members, Network: lan, Direct: true, Shared: true})
-	must(b, w.Populate())
+	testutil.Require(b, w.Populate())
 	w.Run(5 * time.Second)
 	return w
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
@@ -15,7 +16,7 @@ func TestBlockedHostSendsAfterTheBlock(t *testing.T) {
 	w.Run(time.Minute)
 	before := w.hosts[2].cluster.Stats().Swim
 	w.Block(2, 10*time.Second)
-	must(t, w.Event(2, "deploy", nil)) // a blocked member still accepts commands
+	testutil.Require(t, w.Event(2, "deploy", nil)) // a blocked member still accepts commands
 	w.Run(9900 * time.Millisecond)
 	if w.Heard(2, "deploy") != 1 {
 		t.Error("the application of the blocked member did not receive its own event")
@@ -94,8 +95,8 @@ func TestCrashEndsBlock(t *testing.T) {
 	w.Run(5 * time.Second)
 	w.Crash(1)
 	w.Block(1, time.Hour) // no effect on a host that is down
-	must(t, w.Start(1))
-	must(t, w.Join(1, 0))
+	testutil.Require(t, w.Start(1))
+	testutil.Require(t, w.Join(1, 0))
 	agree(t, w, "after the restart", 10*time.Second)
 	if w.hosts[1].inbox.blocked > w.clock.now {
 		t.Error("the restarted host is blocked")

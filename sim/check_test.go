@@ -7,6 +7,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // invariantOf returns a new checker of the invariant with the given name.
@@ -22,7 +23,7 @@ func TestEventThatDidNotArriveIsMissing(t *testing.T) {
 	w.Check(events)
 	form(t, w)
 	w.Partition(2)
-	must(t, w.Event(0, "deploy", nil))
+	testutil.Require(t, w.Event(0, "deploy", nil))
 	w.Run(5 * time.Second)
 	if events.Settled(w) == nil {
 		t.Error("the checker did not report an event that was lost in a partition")
@@ -49,7 +50,7 @@ func TestMissedQueryIsReportedIfThereIsAPath(t *testing.T) {
 		w.Calm()
 		w.Run(20 * time.Second)
 		test.fault.Apply(&Operator{World: w})
-		must(t, w.Query(0, membership.QueryParams{Name: "uptime", Timeout: 2 * time.Second}))
+		testutil.Require(t, w.Query(0, membership.QueryParams{Name: "uptime", Timeout: 2 * time.Second}))
 		w.Run(5 * time.Second)
 		if (w.Violation() != nil) != test.reported {
 			t.Errorf("%s: violation %v", name, w.Violation())
@@ -69,7 +70,7 @@ func TestMissedQueryIsExcusedOnlyByManyFaultsInALargeCluster(t *testing.T) {
 		w.Calm()
 		w.Run(20 * time.Second)
 		(&Fault{Kind: FaultSuspend, For: time.Second, Hosts: test.paused}).Apply(&Operator{World: w})
-		must(t, w.Query(0, membership.QueryParams{Name: "uptime", Timeout: 2 * time.Second}))
+		testutil.Require(t, w.Query(0, membership.QueryParams{Name: "uptime", Timeout: 2 * time.Second}))
 		w.Run(5 * time.Second)
 		if (w.Violation() != nil) != test.reported {
 			t.Errorf("%+v: violation %v", test, w.Violation())
@@ -97,17 +98,17 @@ func TestConvergedReportsDifferences(t *testing.T) {
 		t.Error("a crash is not reported before members detect it")
 	}
 	agree(t, w, "after the crash", time.Minute)
-	must(t, w.ForceLeave(0, 3, false))
+	testutil.Require(t, w.ForceLeave(0, 3, false))
 	if w.Converged() == nil {
 		t.Error("tables that disagree on left and failed are not reported")
 	}
 	agree(t, w, "after the forced leave", time.Minute)
-	must(t, w.SetTags(1, map[string]string{"role": "web"}))
+	testutil.Require(t, w.SetTags(1, map[string]string{"role": "web"}))
 	if w.Converged() == nil {
 		t.Error("changed tags are not reported before members receive them")
 	}
 	agree(t, w, "after the tags", time.Minute)
-	must(t, w.Leave(2))
+	testutil.Require(t, w.Leave(2))
 	if w.Converged() == nil {
 		t.Error("a leave is not reported before members receive it")
 	}
@@ -157,7 +158,7 @@ func TestSuspendedHostLosesTraffic(t *testing.T) {
 	w := joined(t, Options{Seed: 66, Hosts: 4, Network: lan, Direct: true})
 	delayed := w.Counts().Delayed
 	w.Suspend(2, time.Minute)
-	must(t, w.Event(0, "deploy", nil))
+	testutil.Require(t, w.Event(0, "deploy", nil))
 	w.Run(59 * time.Second)
 	if got := statusOf(w, 0, 2); got != eventbus.StatusFailed {
 		t.Errorf("a host that has been suspended for 59 s is %v", got)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // lan is a network within one building.
@@ -18,9 +19,9 @@ func runAllFaults(t *testing.T, o Options) string {
 	t.Helper()
 	w := newWorld(t, o)
 	for i := range o.Hosts {
-		must(t, w.Start(i))
+		testutil.Require(t, w.Start(i))
 		if i > 0 {
-			w.At(time.Duration(i)*20*time.Millisecond, func() { must(t, w.Join(i, 0)) })
+			w.At(time.Duration(i)*20*time.Millisecond, func() { testutil.Require(t, w.Join(i, 0)) })
 		}
 	}
 	agree(t, w, "all joined", 15*time.Second)
@@ -36,8 +37,8 @@ func runAllFaults(t *testing.T, o Options) string {
 	}
 	agree(t, w, "five crashed", 60*time.Second)
 	for _, i := range crashed {
-		must(t, w.Start(i))
-		must(t, w.Join(i, (i+1)%o.Hosts))
+		testutil.Require(t, w.Start(i))
+		testutil.Require(t, w.Join(i, (i+1)%o.Hosts))
 	}
 	agree(t, w, "five restarted", 30*time.Second)
 
@@ -53,10 +54,10 @@ func runAllFaults(t *testing.T, o Options) string {
 	w.Heal()
 	agree(t, w, "after the partition healed", 120*time.Second)
 
-	must(t, w.SetTags(5, map[string]string{"role": "web"}))
+	testutil.Require(t, w.SetTags(5, map[string]string{"role": "web"}))
 	agree(t, w, "after a change of tags", 15*time.Second)
 
-	must(t, w.Leave(9))
+	testutil.Require(t, w.Leave(9))
 	w.Run(5 * time.Second)
 	w.Crash(9)
 	agree(t, w, "after a leave", 15*time.Second)
@@ -83,9 +84,9 @@ func TestEncryptedMembersConverge(t *testing.T) {
 	o := Options{Seed: 3, Hosts: 10, Network: lan, Key: []byte("0123456789abcdef")}
 	w := newWorld(t, o)
 	for i := range o.Hosts {
-		must(t, w.Start(i))
+		testutil.Require(t, w.Start(i))
 		if i > 0 {
-			must(t, w.Join(i, i-1))
+			testutil.Require(t, w.Join(i, i-1))
 		}
 	}
 	agree(t, w, "after a chain of concurrent joins", 60*time.Second)
@@ -100,13 +101,6 @@ func newWorld(t testing.TB, o Options) *World {
 	return w
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // agree runs the simulation until all members agree with the real state, for at most limit.
 func agree(t testing.TB, w *World, when string, limit time.Duration) {
 	t.Helper()
@@ -118,7 +112,7 @@ func agree(t testing.TB, w *World, when string, limit time.Duration) {
 func TestAssembledHostsHaveConverged(t *testing.T) {
 	for _, shared := range []bool{false, true} {
 		w := newWorld(t, Options{Seed: 1, Hosts: 80, Network: lan, Direct: true, Shared: shared})
-		must(t, w.Assemble())
+		testutil.Require(t, w.Assemble())
 		if err := w.Converged(); err != nil {
 			t.Errorf("shared %v: %v", shared, err)
 		}
@@ -137,9 +131,9 @@ func TestMissedForceLeaveIsRepairedWithinMinutes(t *testing.T) {
 		w.Crash(gone)
 		w.Run(10 * time.Minute)
 		w.Partition(missing)
-		must(t, w.ForceLeave(0, gone, false))
+		testutil.Require(t, w.ForceLeave(0, gone, false))
 		w.Run(1500 * time.Millisecond)
-		must(t, w.Join(1, 2))
+		testutil.Require(t, w.Join(1, 2))
 		w.Heal()
 		w.Run(100 * time.Millisecond)
 		w.Network.Refuse = 1

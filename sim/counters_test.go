@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // countersForTests lists the counters that the agent does not show, by type. Only tests, the
@@ -116,13 +118,13 @@ func readCounters(t *testing.T, s sources) map[string]bool {
 	for _, folder := range folders {
 		files := slices.DeleteFunc(slices.Clone(s.files[folder]), func(f *ast.File) bool {
 			match, err := build.Default.MatchFile(filepath.Split(s.fset.File(f.Pos()).Name()))
-			must(t, err)
+			testutil.Require(t, err)
 			return !match
 		})
 		checked, err := (&types.Config{Importer: load}).Check("serf/"+folder, s.fset, files, info)
-		must(t, err)
+		testutil.Require(t, err)
 		imported, err := load.Import("serf/" + folder) // as other packages see it
-		must(t, err)
+		testutil.Require(t, err)
 		addCounters(names, checked)
 		addCounters(names, imported)
 		all = append(all, files...)

@@ -22,9 +22,9 @@ func joined(t testing.TB, o Options) *World {
 func form(t testing.TB, w *World) {
 	t.Helper()
 	for i := range w.hosts {
-		must(t, w.Start(i))
+		testutil.Require(t, w.Start(i))
 		if i > 0 {
-			w.At(time.Duration(i)*20*time.Millisecond, func() { must(t, w.Join(i, 0)) })
+			w.At(time.Duration(i)*20*time.Millisecond, func() { testutil.Require(t, w.Join(i, 0)) })
 		}
 	}
 	agree(t, w, "all joined", 60*time.Second)
@@ -50,7 +50,7 @@ func TestEventsReachAllMembersOnceDespiteLoss(t *testing.T) {
 			const events = 50
 			for n := range events {
 				w.At(time.Duration(n)*100*time.Millisecond, func() {
-					must(t, w.Event(n%o.Hosts, fmt.Sprintf("deploy-%d", n), []byte("payload")))
+					testutil.Require(t, w.Event(n%o.Hosts, fmt.Sprintf("deploy-%d", n), []byte("payload")))
 				})
 			}
 			w.Run(120 * time.Second) // push/pulls deliver events that gossip lost
@@ -67,7 +67,7 @@ func TestBurstOfEventsIsDeliveredInOrder(t *testing.T) {
 	const hosts, events = 20, 300
 	for seed := range uint64(30) {
 		w := newWorld(t, Options{Seed: seed, Hosts: hosts, Network: lan, Direct: true, Shared: true})
-		must(t, w.Populate())
+		testutil.Require(t, w.Populate())
 		w.Run(2 * time.Second)
 		var next [hosts]int
 		w.Observe = func(host int, e *membership.Effect) {
@@ -80,7 +80,7 @@ func TestBurstOfEventsIsDeliveredInOrder(t *testing.T) {
 			next[host]++
 		}
 		for i := range events {
-			must(t, w.Event(0, fmt.Sprint(i), nil))
+			testutil.Require(t, w.Event(0, fmt.Sprint(i), nil))
 		}
 		w.Run(5 * time.Second)
 		for host, got := range next {
@@ -101,7 +101,7 @@ func TestQueriesCollectAcksAndResponsesFromAll(t *testing.T) {
 		for by := range o.Hosts {
 			acks[by], responses[by] = count(by, true), count(by, false)
 		}
-		must(t, w.Query(3, membership.QueryParams{Name: "up", Ack: true, RelayFactor: relay}))
+		testutil.Require(t, w.Query(3, membership.QueryParams{Name: "up", Ack: true, RelayFactor: relay}))
 		w.Run(10 * time.Second)
 		for by := range o.Hosts {
 			if a, r := count(by, true)-acks[by], count(by, false)-responses[by]; a != 1 || r != 1 {

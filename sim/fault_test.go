@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // statusOf returns the status of member m in the table of host i.
@@ -78,7 +79,7 @@ func TestDuplicateAndReorderedPacketsAreHarmless(t *testing.T) {
 	o := Options{Seed: 83, Hosts: 10, Network: lan, Direct: true}
 	o.Network.Duplicate, o.Network.Reorder, o.Network.ReorderMax = 0.5, 0.5, 400*time.Millisecond
 	w := joined(t, o)
-	must(t, w.Event(3, "deploy", nil))
+	testutil.Require(t, w.Event(3, "deploy", nil))
 	w.Run(time.Minute)
 	receivedByAll(t, w, "deploy")
 	if err := w.Converged(); err != nil {
@@ -93,10 +94,10 @@ func TestDuplicateAndReorderedPacketsAreHarmless(t *testing.T) {
 func TestRestartRecoversFromDisk(t *testing.T) {
 	o := Options{Seed: 84, Hosts: 5, Network: lan, Direct: true, Snapshots: true}
 	w := joined(t, o)
-	must(t, w.Event(1, "deploy", nil))
+	testutil.Require(t, w.Event(1, "deploy", nil))
 	w.Run(5 * time.Second)
 	w.Crash(2)
-	must(t, w.Start(2)) // no join: the snapshot has the addresses of the others
+	testutil.Require(t, w.Start(2)) // no join: the snapshot has the addresses of the others
 	agree(t, w, "after a restart with a disk", 30*time.Second)
 	if got := w.Heard(2, "deploy"); got != 1 {
 		t.Errorf("the event was received %d times, before and after the restart", got)
@@ -104,7 +105,7 @@ func TestRestartRecoversFromDisk(t *testing.T) {
 	w.Run(10 * time.Second) // too short for a push/pull with host 2
 	w.Crash(2)
 	w.Wipe(2)
-	must(t, w.Start(2))
+	testutil.Require(t, w.Start(2))
 	if n := len(w.View(2).Members); n != 1 {
 		t.Errorf("without a snapshot, the table has %d members at the start", n)
 	}
@@ -118,7 +119,7 @@ func TestCrashLosesBufferedRecords(t *testing.T) {
 	o := Options{Seed: 85, Hosts: 5, Network: lan, Direct: true, Snapshots: true}
 	w := joined(t, o)
 	w.Run(5 * time.Second)
-	must(t, w.Event(2, "late", nil))
+	testutil.Require(t, w.Event(2, "late", nil))
 	w.Run(100 * time.Millisecond)
 	w.Crash(2)
 	if r := w.hosts[2].disk.open(); r.EventClock != 0 {

@@ -15,7 +15,7 @@ func TestGossipAndRepairOfTenThousandAreSmall(t *testing.T) {
 	w := established(t, Options{Seed: 1, Hosts: 10000})
 	checkCopies(t, w)
 	w.Suspend(7, 300*time.Millisecond)
-	must(t, w.SetTags(5, map[string]string{"role": "web"}))
+	testutil.Require(t, w.SetTags(5, map[string]string{"role": "web"}))
 	w.Run(time.Second)
 	if w.Converged() == nil {
 		t.Fatal("no host has missed the change")
@@ -35,7 +35,7 @@ func TestGossipAndRepairOfTenThousandAreSmall(t *testing.T) {
 		}
 	}
 	w.Run(3 * time.Second)
-	must(t, w.Converged())
+	testutil.Require(t, w.Converged())
 	t.Logf("%d bytes before compression", bytes)
 	if bytes > 20000 {
 		t.Error("want at most 20,000")

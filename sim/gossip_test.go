@@ -16,7 +16,7 @@ func established(t *testing.T, o Options) *World {
 	t.Helper()
 	o.Direct, o.Shared, o.Network = true, true, quickLAN
 	w := newWorld(t, o)
-	must(t, w.Populate())
+	testutil.Require(t, w.Populate())
 	w.Run(3 * time.Second)
 	return w
 }
@@ -37,7 +37,7 @@ func copies(w *World, do func()) float64 {
 }
 
 func copiesOfEvent(t *testing.T, w *World) float64 {
-	return copies(w, func() { must(t, w.Event(0, fmt.Sprint("at ", w.Now()), nil)) })
+	return copies(w, func() { testutil.Require(t, w.Event(0, fmt.Sprint("at ", w.Now()), nil)) })
 }
 
 // memberEventDelays returns a function that returns the times from now to each later member event.
@@ -54,12 +54,12 @@ func memberEventDelays(w *World, kind eventbus.EventType) func() []time.Duration
 
 func checkCopies(t *testing.T, w *World) {
 	event := copiesOfEvent(t, w)
-	tags := copies(w, func() { must(t, w.SetTags(5, map[string]string{"role": "db"})) })
+	tags := copies(w, func() { testutil.Require(t, w.SetTags(5, map[string]string{"role": "db"})) })
 	t.Logf("%d hosts: %.2f copies of an event, %.2f of a tag change", w.Hosts(), event, tags)
 	if event > 5 || tags > 5 {
 		t.Errorf("%d hosts: want at most 5 copies", w.Hosts())
 	}
-	must(t, w.Converged())
+	testutil.Require(t, w.Converged())
 }
 
 func TestMembersReceiveFewCopies(t *testing.T) {
@@ -73,7 +73,7 @@ func TestSuspectThatRefusesStreamsIsNotFlooded(t *testing.T) {
 	const hosts = 20
 	w := newWorld(t, Options{Seed: 1, Hosts: hosts, Network: lan})
 	w.AddRule(&Rule{To: []int{7}, Reject: true})
-	must(t, w.Assemble())
+	testutil.Require(t, w.Assemble())
 	w.Run(10 * time.Second)
 	w.Crash(7)
 	w.Run(30 * time.Second)
@@ -97,12 +97,12 @@ func TestTagChangesLeavesAndJoinsReachAThousandWithin20ms(t *testing.T) {
 			t.Errorf("%v: %d events, want one on each host within 20 ms", kind, len(got))
 		}
 	}
-	check(eventbus.MemberUpdate, func() { must(t, w.SetTags(5, map[string]string{"role": "db"})) })
-	check(eventbus.MemberLeave, func() { must(t, w.Leave(7)) })
+	check(eventbus.MemberUpdate, func() { testutil.Require(t, w.SetTags(5, map[string]string{"role": "db"})) })
+	check(eventbus.MemberLeave, func() { testutil.Require(t, w.Leave(7)) })
 	w.Run(3 * time.Second)
 	w.Crash(7)
-	must(t, w.Start(7))
-	check(eventbus.MemberJoin, func() { must(t, w.Join(7, 500)) })
+	testutil.Require(t, w.Start(7))
+	check(eventbus.MemberJoin, func() { testutil.Require(t, w.Join(7, 500)) })
 }
 
 func TestOneSenderReachesAThousandEventsPerSecond(t *testing.T) {
@@ -173,8 +173,8 @@ func TestGossipFollowsARollingDowngradeAndUpgrade(t *testing.T) {
 		for host := 1; host < hosts; host++ {
 			w.Crash(host)
 			isPlain[host] = downgrade
-			must(t, w.Start(host))
-			must(t, w.Join(host, 0))
+			testutil.Require(t, w.Start(host))
+			testutil.Require(t, w.Join(host, 0))
 			w.Run(100 * time.Millisecond)
 			w.Network.Loss = 0.05
 			s := sendEvents(t, w, 30, 100*time.Millisecond, nil)
@@ -233,7 +233,7 @@ func TestMemberThatCannotFetchMakesTheClusterRepeatGossip(t *testing.T) {
 	w.AddRule(&Rule{From: []int{7}, Reject: true})
 	w.AddRule(&Rule{To: []int{7}, Reject: true})
 	w.Suspend(7, 500*time.Millisecond)
-	must(t, w.Event(0, "missed", nil))
+	testutil.Require(t, w.Event(0, "missed", nil))
 	w.Run(20 * time.Second)
 	if got := copiesOfEvent(t, w); got < 8 {
 		t.Errorf("%.1f copies, want repetitions", got)

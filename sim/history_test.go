@@ -8,13 +8,14 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // sendBurst makes host 0 send more events than a push/pull holds, and more than the pacer releases.
 func sendBurst(t *testing.T, w *World) (events int) {
 	t.Helper()
 	for ; events < 1300; events++ {
-		must(t, w.Event(0, fmt.Sprint("burst-", events), make([]byte, 100)))
+		testutil.Require(t, w.Event(0, fmt.Sprint("burst-", events), make([]byte, 100)))
 		w.Run(time.Millisecond)
 	}
 	return events
@@ -47,7 +48,7 @@ func TestStartAfterABurstRunsNoOldEvent(t *testing.T) {
 				w := services(t, Options{Seed: uint64(seed), Hosts: 2, Snapshots: seed != 1}, 1, 0)
 				w.Throttle(1, bitsPerSecond)
 				if test.leaves {
-					must(t, w.Leave(1))
+					testutil.Require(t, w.Leave(1))
 					w.Run(5 * time.Second)
 				}
 				w.Crash(1)
@@ -55,8 +56,8 @@ func TestStartAfterABurstRunsNoOldEvent(t *testing.T) {
 				sendBurst(t, w)
 				w.Run(test.after)
 				received := countUserEvents(w)
-				must(t, w.Start(1))
-				must(t, w.Join(1, 0))
+				testutil.Require(t, w.Start(1))
+				testutil.Require(t, w.Join(1, 0))
 				w.Run(time.Minute)
 				if received[1] != 0 {
 					t.Errorf("%d old events have run", received[1])
@@ -94,7 +95,7 @@ func TestSingleEventIsGossipedToFailedMembers(t *testing.T) {
 	if !w.RunUntil(time.Minute, time.Second, hasFailed) {
 		t.Fatal("host 1 is not listed as failed")
 	}
-	must(t, w.Event(0, "alarm", nil))
+	testutil.Require(t, w.Event(0, "alarm", nil))
 	w.Run(time.Second)
 	receivedByAll(t, w, "alarm")
 }
@@ -108,8 +109,8 @@ func TestStartingAgentDownloadsTheHistoryOnce(t *testing.T) {
 		w.Throttle(starts, bitsPerSecond)
 		w.Run(time.Minute)
 		before := w.Counts().StreamBytes
-		must(t, w.Start(starts))
-		must(t, w.Join(starts, 0))
+		testutil.Require(t, w.Start(starts))
+		testutil.Require(t, w.Join(starts, 0))
 		w.Run(3 * time.Minute)
 		return float64(w.Counts().StreamBytes - before)
 	}
@@ -148,7 +149,7 @@ func TestBurstInAnOutageCanExceedTheHistory(t *testing.T) {
 // leaveAndExit stops host 0, and returns how many of its events it has reported as lost.
 func leaveAndExit(t *testing.T, w *World) (reported int) {
 	t.Helper()
-	must(t, w.LeaveThen(0, func(*membership.Done) {
+	testutil.Require(t, w.LeaveThen(0, func(*membership.Done) {
 		stats, _ := w.Stats(0)
 		reported = int(stats.EventLost)
 		w.At(0, func() { w.Crash(0) })
@@ -244,7 +245,7 @@ func TestLeaveAfterAnOutageEndsBeforeItsDeadline(t *testing.T) {
 				})
 				sent := sendBurst(t, w)
 				w.At(test.heal, w.Heal)
-				must(t, w.hosts[0].command(func(c *membership.Cluster, now time.Time) error {
+				testutil.Require(t, w.hosts[0].command(func(c *membership.Cluster, now time.Time) error {
 					c.SetLeaveDeadline(now, now.Add(timeout))
 					return nil
 				}))
@@ -289,7 +290,7 @@ func TestRestartedPeerRunsNoOldEventOfAHandover(t *testing.T) {
 	w.Run(14 * time.Second)
 	sendBurst(t, w)
 	w.Run(time.Minute)
-	must(t, w.Start(1))
+	testutil.Require(t, w.Start(1))
 	if reported := leaveAndExit(t, w); received[1] != 0 || reported != 0 {
 		t.Errorf("the peer has run %d events from before its start, and %d are reported", received[1], reported)
 	}
@@ -337,12 +338,12 @@ func TestOldBurstDoesNotDelayALeave(t *testing.T) {
 		sendBurst(t, w)
 		w.Run(time.Minute)
 		if restarts {
-			must(t, w.Start(1))
-			must(t, w.Join(1, 0))
+			testutil.Require(t, w.Start(1))
+			testutil.Require(t, w.Join(1, 0))
 			w.Run(10 * time.Second)
 		}
 		hasLeft := false
-		must(t, w.LeaveThen(0, func(*membership.Done) { hasLeft = true }))
+		testutil.Require(t, w.LeaveThen(0, func(*membership.Done) { hasLeft = true }))
 		w.Run(2 * time.Second)
 		if !hasLeft {
 			t.Errorf("peer restarts: %v: the leave is still in progress", restarts)

@@ -8,13 +8,14 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
 // forge delivers a message to host i with the address of host from.
 func forge(t *testing.T, w *World, i, from int, message []byte) {
 	t.Helper()
-	must(t, w.hosts[i].command(func(c *membership.Cluster, now time.Time) error {
+	testutil.Require(t, w.hosts[i].command(func(c *membership.Cluster, now time.Time) error {
 		return c.HandlePacket(now, w.hosts[from].addr(), message)
 	}))
 }
@@ -25,7 +26,7 @@ func TestForgedLamportTimesAreContained(t *testing.T) {
 	events := invariantOf(w, "exactly-once-events").(Settler)
 	w.Check(invariantOf(w, "lamport-monotone"), events)
 	form(t, w)
-	must(t, w.Event(7, "before", nil))
+	testutil.Require(t, w.Event(7, "before", nil))
 	w.Run(10 * time.Second)
 
 	for i, ltime := range []uint64{math.MaxUint64, math.MaxUint64 - 1, 1 << 63, 1 << 40} {
@@ -42,7 +43,7 @@ func TestForgedLamportTimesAreContained(t *testing.T) {
 		}
 	}
 	for n := range 20 {
-		must(t, w.Event(n*5, fmt.Sprintf("after-%d", n), nil))
+		testutil.Require(t, w.Event(n*5, fmt.Sprintf("after-%d", n), nil))
 	}
 	if !w.RunUntil(3*time.Minute, time.Second, func() bool { return events.Settled(w) == nil }) {
 		t.Error(events.Settled(w))

@@ -20,7 +20,7 @@ func withoutPushPulls(t *testing.T, hosts int) *World {
 	cfg := membership.DefaultLAN()
 	cfg.Swim.PushPullInterval = 0
 	w := newWorld(t, Options{Seed: 5, Hosts: hosts, Direct: true, Shared: true, Cluster: &cfg, Network: quickLAN})
-	must(t, w.Populate())
+	testutil.Require(t, w.Populate())
 	w.Run(20 * time.Second)
 	return w
 }
@@ -46,7 +46,7 @@ func observeEvents(w *World) spread {
 
 func (s *spread) send(t *testing.T, w *World, host int, name string, payload []byte) {
 	s.sent[name] = w.Now()
-	must(t, w.Event(host, name, payload))
+	testutil.Require(t, w.Event(host, name, payload))
 }
 
 // sendEvents sends n events from different hosts at the given interval, and waits two seconds.
@@ -142,7 +142,7 @@ func TestConsecutiveQueriesTakeMilliseconds(t *testing.T) {
 			handled = map[int]int{7: queries}
 		}
 		got, ended := map[int]int{}, 0
-		query := func() { must(t, w.Query(3, p)) }
+		query := func() { testutil.Require(t, w.Query(3, p)) }
 		w.Observe = func(host int, e *membership.Effect) {
 			switch {
 			case e.Kind == membership.EffectEvent && e.Event.Type == eventbus.Query:
@@ -174,7 +174,7 @@ func TestEndlessSeriesOfQueriesLeavesRoomForOthers(t *testing.T) {
 	testutil.Long(t)
 	w := withoutPushPulls(t, 20)
 	w.Respond = func(int, string) []byte { return []byte("response") }
-	series := func() { must(t, w.Query(3, membership.QueryParams{Name: "series"})) }
+	series := func() { testutil.Require(t, w.Query(3, membership.QueryParams{Name: "series"})) }
 	ended, received := 0, 0
 	w.Observe = func(host int, e *membership.Effect) {
 		switch {
@@ -188,7 +188,7 @@ func TestEndlessSeriesOfQueriesLeavesRoomForOthers(t *testing.T) {
 	series()
 	for i := range 10 {
 		w.Run(time.Second)
-		must(t, w.Query(10+i, membership.QueryParams{Name: "other"}))
+		testutil.Require(t, w.Query(10+i, membership.QueryParams{Name: "other"}))
 	}
 	w.Run(time.Second)
 	if received != 10*20 || ended < 200 { // forwarding limits a series to about 20 a second
@@ -214,7 +214,7 @@ func TestLeaveReachesAllMembersWithinASecond(t *testing.T) {
 					left++
 				}
 			}
-			must(t, w.LeaveThen(i, func(*membership.Done) { w.At(0, func() { w.Crash(i) }) }))
+			testutil.Require(t, w.LeaveThen(i, func(*membership.Done) { w.At(0, func() { w.Crash(i) }) }))
 			w.Run(10 * time.Second)
 			if want := 60 - i; (left < want && loss == 0) || left < want-2 {
 				t.Errorf("loss %v: %d of %d members received the leave of host %d within a second", loss, left, want, i)

@@ -22,8 +22,8 @@ func falseFailures(t *testing.T, seed uint64, even, odd swim.Variant) uint64 {
 			return &c
 		},
 	})
-	must(t, err)
-	must(t, w.Populate())
+	testutil.Require(t, err)
+	testutil.Require(t, w.Populate())
 	w.Run(5 * time.Minute)
 	if w.Suspicions() == 0 {
 		t.Error("no member was suspected")

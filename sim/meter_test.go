@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
@@ -15,7 +16,7 @@ import (
 func TestMeterEstimatesSealedSizes(t *testing.T) {
 	w := newWorld(t, Options{Seed: 1, Hosts: 30, Network: lan, Direct: true, Metered: true})
 	exact, err := newMeter()
-	must(t, err)
+	testutil.Require(t, err)
 	var packets, streams int
 	w.Observe = func(_ int, e *membership.Effect) {
 		if e.Kind != membership.EffectSwim {
@@ -32,11 +33,11 @@ func TestMeterEstimatesSealedSizes(t *testing.T) {
 			sealed, err = exact.sealer.SealStream(nil, exact.ring, wire.Body, false)
 			streams += len(sealed)
 		}
-		must(t, err)
+		testutil.Require(t, err)
 	}
 	form(t, w)
 	for k := range 100 {
-		must(t, w.Event(k%30, fmt.Sprint("e", k), []byte(strings.Repeat(fmt.Sprint(Mix(1, k)), 1+k%20))))
+		testutil.Require(t, w.Event(k%30, fmt.Sprint("e", k), []byte(strings.Repeat(fmt.Sprint(Mix(1, k)), 1+k%20))))
 		w.Run(50 * time.Millisecond)
 	}
 	c := w.Counts()

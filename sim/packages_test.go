@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // A kind says how strict the rules for the code of a package are. Each includes the one before.
@@ -109,7 +111,7 @@ type sources struct {
 func readSources(t *testing.T, root string) sources {
 	t.Helper()
 	s := sources{token.NewFileSet(), make(map[string][]*ast.File)}
-	must(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	testutil.Require(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -395,8 +397,8 @@ func g(o *peers.Observations, e *env.Env) {
 	}
 	for path, source := range files {
 		path = filepath.Join(root, path)
-		must(t, os.MkdirAll(filepath.Dir(path), 0o700))
-		must(t, os.WriteFile(path, []byte(source), 0o600))
+		testutil.Require(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		testutil.Require(t, os.WriteFile(path, []byte(source), 0o600))
 	}
 	s := readSources(t, root)
 	found := slices.Concat(unlisted(t, s), forbiddenImports(t, s), usesOfWallClock(t, s), impurities(t, s, []string{"swim"}),

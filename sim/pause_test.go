@@ -23,7 +23,7 @@ func tolerant(t *testing.T, hosts int, pause time.Duration, impatient func(host 
 		return nil
 	}
 	w := newWorld(t, o)
-	must(t, w.Populate())
+	testutil.Require(t, w.Populate())
 	w.Run(2 * time.Second)
 	return w
 }

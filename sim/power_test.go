@@ -6,6 +6,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 func TestHostWithoutPowerRefusesNothing(t *testing.T) {
@@ -14,7 +15,7 @@ func TestHostWithoutPowerRefusesNothing(t *testing.T) {
 		form(t, w)
 		(&Fault{Kind: kind, Hosts: []int{1}, For: time.Minute}).Apply(&Operator{World: w})
 		begin, took := w.Now(), time.Duration(0)
-		must(t, w.JoinThen(0, []int{1}, func(*membership.Done) { took = w.Now() - begin }))
+		testutil.Require(t, w.JoinThen(0, []int{1}, func(*membership.Done) { took = w.Now() - begin }))
 		w.Run(30 * time.Second)
 		if timedOut := took >= w.Config().Swim.StreamTimeout; took == 0 || timedOut != (kind == FaultPowerOff) {
 			t.Errorf("%v: the join ends after %v; want a timeout only without power", kind, took)

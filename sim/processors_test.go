@@ -3,6 +3,8 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // Thirty hosts receive an event at about the same time, and must wait for the processors.
@@ -10,13 +12,13 @@ func TestHostsShareProcessors(t *testing.T) {
 	delay := func(processors int) time.Duration {
 		o := Options{Seed: 3, Hosts: 30, Network: lan, Direct: true, Processors: processors, InputTime: time.Millisecond}
 		w := newWorld(t, o)
-		must(t, w.Assemble())
+		testutil.Require(t, w.Assemble())
 		w.Run(20 * time.Second)
 		if err := w.Converged(); err != nil {
 			t.Fatalf("%d processors: %v", processors, err)
 		}
 		at := w.Now()
-		must(t, w.Event(0, "deploy", nil))
+		testutil.Require(t, w.Event(0, "deploy", nil))
 		received := func() (n int) {
 			for i := range 30 {
 				n += w.Heard(i, "deploy")

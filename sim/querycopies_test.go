@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // responding returns a quiet cluster whose members respond to each query.
@@ -21,7 +22,7 @@ func TestSmallClusterRepeatsFewQueries(t *testing.T) {
 		w := responding(t, hosts)
 		before := w.Counts().Bytes
 		for range queries {
-			must(t, w.Query(0, membership.QueryParams{Name: "q", Payload: make([]byte, payloadBytes)}))
+			testutil.Require(t, w.Query(0, membership.QueryParams{Name: "q", Payload: make([]byte, payloadBytes)}))
 			w.Run(time.Second)
 		}
 		// The bytes of probes, headers and responses add about one copy.
@@ -39,7 +40,7 @@ func TestShortOutageLosesNoQuery(t *testing.T) {
 		for i := range queries {
 			w.Partition(i % hosts) // sometimes the sender
 			w.At(300*time.Millisecond, w.Heal)
-			must(t, w.Query(0, membership.QueryParams{Name: "q"}))
+			testutil.Require(t, w.Query(0, membership.QueryParams{Name: "q"}))
 			w.Run(5*time.Second + time.Second/queries)
 		}
 		for by := range hosts {
@@ -55,7 +56,7 @@ func TestQueriesLeaveRoomForResponsesOnASlowLink(t *testing.T) {
 	w := responding(t, 5)
 	w.Throttle(slow, 80e3) // of bytes before compression
 	for range queries {
-		must(t, w.Query(0, membership.QueryParams{Name: "q"}))
+		testutil.Require(t, w.Query(0, membership.QueryParams{Name: "q"}))
 		w.Run(time.Second / 9)
 	}
 	w.Run(10 * time.Second)

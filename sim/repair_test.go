@@ -7,13 +7,14 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
 // repeating sends a user event, and returns how many members repeat it after forwarding it.
 func repeating(t *testing.T, w *World, event string) (n int) {
 	t.Helper()
-	must(t, w.Event(0, event, nil))
+	testutil.Require(t, w.Event(0, event, nil))
 	w.Run(50 * time.Millisecond)
 	for i := range w.Hosts() {
 		if s, _ := w.Stats(i); s.EventQueue > 0 {
@@ -35,7 +36,7 @@ func TestLargeClusterAdaptsToOneMemberWithoutDigests(t *testing.T) {
 		}
 		return nil
 	}})
-	must(t, w.Populate())
+	testutil.Require(t, w.Populate())
 	w.Run(25 * time.Second)
 	(&Fault{Kind: FaultDeaf, For: 100 * time.Millisecond, Hosts: []int{older}}).Apply(&Operator{World: w})
 	if n := repeating(t, w, "mixed"); n < hosts*9/10 {
@@ -66,7 +67,7 @@ func TestFetchInSeveralRepliesKeepsTheOrderOfAllSenders(t *testing.T) {
 	w.Partition(late)
 	for round := range rounds {
 		for i := range senders {
-			must(t, w.Event(i, fmt.Sprint("e", round, "-", i), nil))
+			testutil.Require(t, w.Event(i, fmt.Sprint("e", round, "-", i), nil))
 		}
 		w.Run(2 * time.Millisecond)
 	}

@@ -94,8 +94,8 @@ func (r rollingRestart) run(t *testing.T, seed uint64) (failed int, longest time
 		observe(leaveTakes + r.down + time.Second)
 	}
 	observe(time.Minute)
-	must(t, p.Err)
-	must(t, w.Converged())
+	testutil.Require(t, p.Err)
+	testutil.Require(t, w.Converged())
 	return c.failed, longest, example
 }
 
@@ -126,7 +126,7 @@ func TestLeftMemberIsNotReportedFailedAfterAnotherHostResumes(t *testing.T) {
 	const suspended, leaving, killed = 3, 4, 5
 	for seed := range uint64(30) {
 		w := newWorld(t, Options{Seed: seed, Hosts: 6, Network: lan, Direct: true, Shared: true})
-		must(t, w.Populate())
+		testutil.Require(t, w.Populate())
 		w.Run(2*time.Second + time.Duration(seed)*time.Second)
 		w.Observe = func(host int, e *membership.Effect) {
 			if host < suspended && e.Kind == membership.EffectEvent && e.Event.Type == eventbus.MemberFailed &&
@@ -135,7 +135,7 @@ func TestLeftMemberIsNotReportedFailedAfterAnotherHostResumes(t *testing.T) {
 			}
 		}
 		w.Suspend(suspended, 45*time.Second)
-		must(t, w.Leave(leaving))
+		testutil.Require(t, w.Leave(leaving))
 		w.At(leaveTakes, func() { w.Crash(leaving) })
 		w.Crash(killed)
 		w.Run(2 * time.Minute)

@@ -21,7 +21,7 @@ var addrChanges = map[string]func(*testing.T, *World) netip.AddrPort{
 		h.lease++
 		alias := h.addr()
 		h.lease--
-		must(t, h.command(func(c *membership.Cluster, now time.Time) error { return c.SetAddr(now, alias) }))
+		testutil.Require(t, h.command(func(c *membership.Cluster, now time.Time) error { return c.SetAddr(now, alias) }))
 		return alias
 	},
 	"packets leave from the new address": func(_ *testing.T, w *World) netip.AddrPort {
@@ -31,8 +31,8 @@ var addrChanges = map[string]func(*testing.T, *World) netip.AddrPort{
 	"restart": func(t *testing.T, w *World) netip.AddrPort {
 		w.Crash(mover)
 		w.hosts[mover].lease++
-		must(t, w.Start(mover))
-		must(t, w.Join(mover, 0))
+		testutil.Require(t, w.Start(mover))
+		testutil.Require(t, w.Join(mover, 0))
 		return w.hosts[mover].addr()
 	},
 }
@@ -49,15 +49,15 @@ func newDisagreement(t *testing.T, seed uint64, hosts int, loss float64, change 
 	lossy := lan
 	lossy.Loss, lossy.Resend = loss, true
 	w, err := NewWorld(Options{Seed: seed, Hosts: hosts, Network: lossy, Direct: true, Shared: true, keepsAddrs: true})
-	must(t, err)
-	must(t, w.Populate())
+	testutil.Require(t, err)
+	testutil.Require(t, w.Populate())
 	d := &disagreement{World: w, t: t, events: make(map[eventbus.EventType]int)}
 	w.Observe = d.observe
-	must(t, w.SetTags(mover, map[string]string{"run": "1"})) // raises the incarnation
+	testutil.Require(t, w.SetTags(mover, map[string]string{"run": "1"})) // raises the incarnation
 	w.Run(5 * time.Second)
 	d.addr = change(t, w)
 	w.Run(2 * time.Second)
-	must(t, w.SetTags(mover, map[string]string{"run": "2"}))
+	testutil.Require(t, w.SetTags(mover, map[string]string{"run": "2"}))
 	return d
 }
 
@@ -77,7 +77,7 @@ func (d *disagreement) observe(host int, e *membership.Effect) {
 // retire does what the agent does after a push/pull with host 0.
 func (d *disagreement) retire() {
 	listed, _ := d.hosts[0].cluster.Detected(d.Name(mover))
-	must(d.t, d.hosts[mover].command(func(c *membership.Cluster, now time.Time) error {
+	testutil.Require(d.t, d.hosts[mover].command(func(c *membership.Cluster, now time.Time) error {
 		return c.RetireAddr(now, listed.Info.Addr, listed.Incarnation)
 	}))
 }
@@ -168,7 +168,7 @@ func TestMemberKeepsItsNameIfItReturnsDuringTheVote(t *testing.T) {
 	h := &d.hosts[mover]
 	h.lease--
 	d.addr = h.addr()
-	must(t, h.command(func(c *membership.Cluster, now time.Time) error { return c.SetAddr(now, d.addr) }))
+	testutil.Require(t, h.command(func(c *membership.Cluster, now time.Time) error { return c.SetAddr(now, d.addr) }))
 	d.wantAgreement()
 	testutil.Want(t, "votes", h.cluster.Stats().ConflictVotes, 1)
 	testutil.Want(t, "leaves of the mover", d.events[eventbus.MemberLeave], 0)

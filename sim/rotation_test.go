@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // rotate replaces the key of a cluster of 100 n times while members crash and restart with their
@@ -28,8 +30,8 @@ func rotate(t *testing.T, o Options, n int) *World {
 			if w.View(i) != nil {
 				w.Crash(i)
 				w.At(time.Second+time.Duration(r.rng.Int64N(int64(4*time.Second))), func() {
-					must(t, w.Start(i))
-					must(t, w.Join(i, (i+1)%o.Hosts))
+					testutil.Require(t, w.Start(i))
+					testutil.Require(t, w.Join(i, (i+1)%o.Hosts))
 				})
 			}
 			w.At(time.Duration(r.rng.Int64N(int64(20*time.Second))), churn)

@@ -21,7 +21,7 @@ import (
 func crowd(t *testing.T, seed uint64, hosts int, c membership.Config) *World {
 	t.Helper()
 	w := newWorld(t, Options{Seed: seed, Hosts: hosts, Network: lan, Direct: true, Shared: true, Cluster: &c})
-	must(t, w.Populate())
+	testutil.Require(t, w.Populate())
 	w.Run(3 * time.Second)
 	return w
 }
@@ -37,7 +37,7 @@ func TestAllRepliesOfTenThousandMembersArrive(t *testing.T) {
 			replies, last = replies+1, w.Now()-begin
 		}
 	}
-	must(t, w.Query(0, membership.QueryParams{Name: "uptime", Ack: true}))
+	testutil.Require(t, w.Query(0, membership.QueryParams{Name: "uptime", Ack: true}))
 	w.Run(3 * time.Second)
 	t.Logf("%d acks and responses, the last after %v; %d packets dropped", replies, last, w.Counts().InboxFull)
 	if replies != 2*hosts || last > 1500*time.Millisecond {
@@ -55,7 +55,7 @@ type churn struct {
 func (c *churn) run(t *testing.T, interval time.Duration) {
 	i := c.rng.IntN(c.Hosts())
 	c.versions[i]++
-	must(t, c.SetTags(i, map[string]string{"version": strconv.Itoa(c.versions[i])}))
+	testutil.Require(t, c.SetTags(i, map[string]string{"version": strconv.Itoa(c.versions[i])}))
 	c.At(interval, func() { c.run(t, interval) })
 }
 

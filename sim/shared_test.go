@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // populated takes a cluster made by Populate through a crash, a restart, a leave and a change of
@@ -11,21 +13,21 @@ import (
 func populated(t *testing.T, o Options) (hash, counted string) {
 	t.Helper()
 	w := newWorld(t, o)
-	must(t, w.Populate())
+	testutil.Require(t, w.Populate())
 	if err := w.Converged(); err != nil {
 		t.Fatalf("at the start: %v", err)
 	}
 	w.Run(10 * time.Second)
 	w.Crash(3)
 	w.Run(5 * time.Second)
-	must(t, w.SetTags(5, map[string]string{"role": "db"}))
+	testutil.Require(t, w.SetTags(5, map[string]string{"role": "db"}))
 	agree(t, w, "after a crash and a change of tags", time.Minute)
-	must(t, w.Start(3))
-	must(t, w.Join(3, 4))
-	must(t, w.Leave(7))
+	testutil.Require(t, w.Start(3))
+	testutil.Require(t, w.Join(3, 4))
+	testutil.Require(t, w.Leave(7))
 	w.Run(20 * time.Second)
 	w.Crash(7)
-	must(t, w.Event(9, "deploy", []byte("now")))
+	testutil.Require(t, w.Event(9, "deploy", []byte("now")))
 	w.Run(40 * time.Second) // long enough for push/pulls
 	agree(t, w, "after a restart and a leave", time.Minute)
 	for i := range w.hosts {
@@ -65,7 +67,7 @@ func TestPopulateRequiresShared(t *testing.T) {
 // in its first half.
 func TestPopulationSpreadsItsPushPulls(t *testing.T) {
 	w := newWorld(t, Options{Seed: 1, Hosts: 200, Network: lan, Direct: true, Shared: true})
-	must(t, w.Populate())
+	testutil.Require(t, w.Populate())
 	started := func() (n uint64) {
 		for i := range w.hosts {
 			s := w.hosts[i].cluster.Stats().Swim

@@ -3,6 +3,8 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // Both agents are waiting for their only join address when each contacts the other one.
@@ -14,8 +16,8 @@ func TestSilentJoinAddressDoesNotDelayARejoin(t *testing.T) {
 		w.Crash(1)
 		w.Crash(2)
 		for _, host := range []int{1, 2} {
-			must(t, w.Start(host))
-			must(t, w.Join(host, 0))
+			testutil.Require(t, w.Start(host))
+			testutil.Require(t, w.Join(host, 0))
 		}
 		start := w.Now()
 		w.RunUntil(time.Minute, 100*time.Millisecond, func() bool { return len(w.View(1).Members) > 1 })

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // The state of 500 events has about 1.15 Mbit, and the stream timeout is 10 s.
@@ -27,8 +28,8 @@ func TestRestartedAgentJoinsBehindASlowLink(t *testing.T) {
 			for restart := range 4 {
 				w.Crash(slow)
 				w.Run(time.Duration(restart) * 4 * time.Second)
-				must(t, w.Start(slow))
-				must(t, w.Join(slow, w.options.Seeds...))
+				testutil.Require(t, w.Start(slow))
+				testutil.Require(t, w.Join(slow, w.options.Seeds...))
 				agree(t, w, fmt.Sprint("restart ", restart), test.within)
 				w.Run(2 * time.Minute)
 			}
@@ -44,9 +45,9 @@ func TestJoinMayTakeThreeStreamTimeouts(t *testing.T) {
 		w.Throttle(slow, bitsPerSecond)
 		w.Crash(slow)
 		w.Run(time.Minute)
-		must(t, w.Start(slow))
+		testutil.Require(t, w.Start(slow))
 		joined := -1
-		must(t, w.JoinThen(slow, []int{0}, func(d *membership.Done) { joined = d.Joined }))
+		testutil.Require(t, w.JoinThen(slow, []int{0}, func(d *membership.Done) { joined = d.Joined }))
 		w.Run(31 * time.Second)
 		if joined != want {
 			t.Errorf("%v bit/s: joined %d members, want %d", bitsPerSecond, joined, want)
@@ -63,10 +64,10 @@ func TestJoinOfSeveralSeedsSucceedsBehindASlowLink(t *testing.T) {
 		w.Throttle(slow, 160e3)
 		w.Crash(slow)
 		w.Run(time.Minute)
-		must(t, w.Start(slow))
+		testutil.Require(t, w.Start(slow))
 		joined := 0
 		for _, seeds := range commands {
-			must(t, w.JoinThen(slow, seeds, func(d *membership.Done) { joined += d.Joined }))
+			testutil.Require(t, w.JoinThen(slow, seeds, func(d *membership.Done) { joined += d.Joined }))
 		}
 		agree(t, w, fmt.Sprint(commands), 9*time.Second)
 		if !w.RunUntil(30*time.Second, time.Second, func() bool { return joined > 0 }) {
@@ -83,8 +84,8 @@ func TestPeersSendNoStateToAJoiningMember(t *testing.T) {
 	for restart := range 8 {
 		w.Crash(slow)
 		w.Run(time.Minute + time.Duration(restart)*4*time.Second)
-		must(t, w.Start(slow))
-		must(t, w.Join(slow, 0))
+		testutil.Require(t, w.Start(slow))
+		testutil.Require(t, w.Join(slow, 0))
 		agree(t, w, fmt.Sprint("restart ", restart), 9*time.Second)
 		w.Run(time.Minute)
 	}
@@ -92,7 +93,7 @@ func TestPeersSendNoStateToAJoiningMember(t *testing.T) {
 
 func TestStreamsShareASlowLinkWithPackets(t *testing.T) {
 	w := newWorld(t, Options{Hosts: 2})
-	must(t, w.Start(0))
+	testutil.Require(t, w.Start(0))
 	w.hosts[0].dialled[2] = 0
 	w.Throttle(1, 8e3*segmentBytes/10) // a segment in 10 ms
 	const streams, segments = 30, 100

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
@@ -15,8 +16,8 @@ func TestBurstOfPacketsOverflowsTheSocket(t *testing.T) {
 	}{{0, packets - 1 - inboxMax}, {time.Microsecond, packets/2 - inboxMax}, {2 * time.Microsecond, 0}} {
 		for _, direct := range []bool{true, false} {
 			w := newWorld(t, Options{Seed: 1, Hosts: 2, Direct: direct})
-			must(t, w.Start(0))
-			must(t, w.Start(1))
+			testutil.Require(t, w.Start(0))
+			testutil.Require(t, w.Start(1))
 			for range packets {
 				e := swim.Effect{Kind: swim.EffectPacket, To: w.hosts[1].addr()}
 				e.Batch.Body = swim.AppendPing(nil, &swim.Ping{Node: []byte(w.Name(1))})

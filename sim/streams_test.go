@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/transport"
 )
 
@@ -15,11 +16,11 @@ func TestHostLimitsStreamsLikeAnAgent(t *testing.T) {
 	}
 	w := newWorld(t, Options{Seed: 1, Hosts: 3, Network: lan, Direct: true})
 	for i := range 3 {
-		must(t, w.Start(i))
+		testutil.Require(t, w.Start(i))
 	}
 	join := func(i int) (failed error) {
 		failed = errTimeout
-		must(t, w.JoinThen(i, []int{0}, func(d *membership.Done) { failed = d.Err }))
+		testutil.Require(t, w.JoinThen(i, []int{0}, func(d *membership.Done) { failed = d.Err }))
 		w.Run(time.Second)
 		return failed
 	}
@@ -63,7 +64,7 @@ func TestStreamsAreReleased(t *testing.T) {
 		}
 	}
 	w.Run(3*time.Minute + 10*time.Second)
-	must(t, p.Err)
+	testutil.Require(t, p.Err)
 	w.Network.Loss = 0
 	w.Run(time.Minute)
 	most := 0

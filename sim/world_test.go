@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 func TestTimePassesWithoutHosts(t *testing.T) {
@@ -29,10 +30,10 @@ func TestMembersWithWrongClocksConverge(t *testing.T) {
 	}
 	w.Crash(3)
 	agree(t, w, "after a crash", time.Minute)
-	must(t, w.Start(3))
-	must(t, w.Join(3, 0))
+	testutil.Require(t, w.Start(3))
+	testutil.Require(t, w.Join(3, 0))
 	agree(t, w, "after a restart", time.Minute)
-	must(t, w.Event(3, "deploy", nil))
+	testutil.Require(t, w.Event(3, "deploy", nil))
 	w.Run(10 * time.Second)
 	receivedByAll(t, w, "deploy")
 	if c := w.Counts(); c.Accused != 0 {
@@ -63,7 +64,7 @@ func TestPushPullsReplaceOversizedPackets(t *testing.T) {
 	w := joined(t, Options{Seed: 87, Hosts: 8, Network: lan, Direct: true})
 	w.Network.PacketBytesMax = 150
 	for i := range 8 {
-		must(t, w.SetTags(i, map[string]string{"role": "a value of about a hundred bytes, so that gossip about this change does not fit into packets"}))
+		testutil.Require(t, w.SetTags(i, map[string]string{"role": "a value of about a hundred bytes, so that gossip about this change does not fit into packets"}))
 	}
 	agree(t, w, "by push/pull", 5*time.Minute)
 	if w.Counts().TooLarge == 0 {
@@ -73,11 +74,11 @@ func TestPushPullsReplaceOversizedPackets(t *testing.T) {
 
 func TestRefusedStreamFailsTheJoin(t *testing.T) {
 	w := newWorld(t, Options{Seed: 88, Hosts: 2, Network: lan, Direct: true})
-	must(t, w.Start(0))
-	must(t, w.Start(1))
+	testutil.Require(t, w.Start(0))
+	testutil.Require(t, w.Start(1))
 	join := func() (failed bool) {
 		over := false
-		must(t, w.JoinThen(1, []int{0}, func(d *membership.Done) { over, failed = true, d.Err != nil }))
+		testutil.Require(t, w.JoinThen(1, []int{0}, func(d *membership.Done) { over, failed = true, d.Err != nil }))
 		w.Run(time.Minute)
 		if !over {
 			t.Fatal("the join did not end")
@@ -100,7 +101,7 @@ func TestRulesDelayPacketsBetweenZones(t *testing.T) {
 	for _, r := range []*Rule{{From: near, To: far, Delay: 60 * time.Millisecond, Loss: 0.05}, {From: far, To: near, Delay: 60 * time.Millisecond, Loss: 0.05}} {
 		w.AddRule(r)
 	}
-	must(t, w.Event(0, "deploy", nil))
+	testutil.Require(t, w.Event(0, "deploy", nil))
 	w.Run(55 * time.Millisecond)
 	for _, i := range far {
 		if w.Heard(i, "deploy") != 0 {

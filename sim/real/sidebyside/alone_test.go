@@ -14,6 +14,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // TestAlone measures the agents of this project without a comparison.
@@ -28,7 +29,7 @@ func TestAlone(t *testing.T) {
 	}
 	t.Run("idle", func(t *testing.T) { printRows(t, "5 agents with encryption", measureEncrypted(t, few)) })
 	t.Run("fast-timing", func(t *testing.T) {
-		must(t, checkFlags(fast.agents, fast.idle))
+		testutil.Require(t, checkFlags(fast.agents, fast.idle))
 		printRows(t, fmt.Sprintf("%d agents with %v", fast.agents, fastTiming), measureFastTiming(t, fast))
 	})
 	t.Run("thousand", func(t *testing.T) {
@@ -42,7 +43,7 @@ func TestAlone(t *testing.T) {
 // measureEncrypted measures idle agents that encrypt their messages.
 func measureEncrypted(t *testing.T, p plan) []row {
 	file := filepath.Join(t.TempDir(), "key")
-	must(t, os.WriteFile(file, []byte(newKey()), 0o600))
+	testutil.Require(t, os.WriteFile(file, []byte(newKey()), 0o600))
 	return startCluster(t, p, process.Ours, "-encrypt-file="+file).measureIdle()
 }
 

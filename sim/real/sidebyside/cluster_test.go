@@ -10,6 +10,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const (
@@ -85,9 +86,9 @@ func (c *cluster) last() (a *process.Agent, others int) {
 func (c *cluster) call(a *process.Agent, do func(*rpc.Client) error) {
 	c.t.Helper()
 	client, err := rpc.Dial(c.t.Context(), rpc.Options{Addr: a.RPC, Timeout: process.Timeout})
-	must(c.t, err)
+	testutil.Require(c.t, err)
 	defer client.Close()
-	must(c.t, do(client))
+	testutil.Require(c.t, do(client))
 }
 
 // percentile returns a percentile in milliseconds.

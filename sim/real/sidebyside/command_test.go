@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // measureCommand measures a call of the command line, as handlers and monitoring make it all day.
@@ -17,7 +19,7 @@ func measureCommand(t *testing.T, p plan, path string) []row {
 	var used []time.Duration
 	for range p.calls {
 		call := exec.CommandContext(t.Context(), path, "members", "-rpc-addr="+c.Agents[0].RPC)
-		must(t, call.Run())
+		testutil.Require(t, call.Run())
 		used = append(used, call.ProcessState.UserTime()+call.ProcessState.SystemTime())
 	}
 	return []row{{"serf members: CPU time of the command, ms", median(used)}}

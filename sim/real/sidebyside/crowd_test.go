@@ -14,6 +14,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const (
@@ -42,8 +43,8 @@ type crowd struct {
 // newCrowd returns a crowd without agents. It ends the test if the machine is too small.
 func newCrowd(t *testing.T, p plan) *crowd {
 	free, err := readResources()
-	must(t, err)
-	must(t, free.check(p.agents))
+	testutil.Require(t, err)
+	testutil.Require(t, free.check(p.agents))
 	ctx, cancel := context.WithCancel(t.Context())
 	c := &crowd{cluster: cluster{process.NewCluster(t), p, t}, ctx: ctx}
 	var wg sync.WaitGroup
@@ -111,7 +112,7 @@ func (c *crowd) must(err error) {
 	if c.ctx.Err() != nil {
 		c.t.FailNow()
 	}
-	must(c.t, err)
+	testutil.Require(c.t, err)
 }
 
 func (c *crowd) sleep(d time.Duration) {

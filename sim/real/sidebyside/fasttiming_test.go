@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // fastTiming holds the settings for fast reports that the manual shows under "Timing".
@@ -26,7 +27,7 @@ func measureFastTiming(t *testing.T, p plan) []row {
 	for range p.crashes {
 		victim, others := c.last()
 		stoppedAt[victim.Node] = time.Now()
-		delays := c.delays(failedText+victim.Node, others, crashTimeout, func() { must(t, victim.Signal(syscall.SIGSTOP)) })
+		delays := c.delays(failedText+victim.Node, others, crashTimeout, func() { testutil.Require(t, victim.Signal(syscall.SIGSTOP)) })
 		victim.Kill()
 		all = append(all, delays[others-1])
 		time.Sleep(p.settle / 7) // so that the hosts fall silent at different phases of the probes

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // measureIdle measures what an agent uses on average while nothing happens.
@@ -37,7 +38,7 @@ func (c *cluster) measureIdle() []row {
 func sum[T int | time.Duration](c *cluster, value func(*process.Agent) (T, error)) (all T) {
 	for _, a := range c.Agents {
 		one, err := value(a)
-		must(c.t, err)
+		testutil.Require(c.t, err)
 		all += one
 	}
 	return all
@@ -51,10 +52,10 @@ type traffic struct {
 
 func (c *cluster) trafficDuring(act func()) traffic {
 	before, err := readTraffic()
-	must(c.t, err)
+	testutil.Require(c.t, err)
 	act()
 	after, err := readTraffic()
-	must(c.t, err)
+	testutil.Require(c.t, err)
 	return traffic{after.packets - before.packets, after.bytes - before.bytes}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // tagInterval is the time between two changes of tags, so that each is handled on its own.
@@ -19,7 +20,7 @@ func measureLarge(t *testing.T, p plan, path string) []row {
 	m, a := startMocks(t, p.mocks), process.OnLoopback(t, path, "real")
 	if path == process.Ours {
 		free, err := process.FreeAddresses(process.LoopbackSubnet(t)+".1", 2)
-		must(t, err)
+		testutil.Require(t, err)
 		a.Args = append(a.Args, "-http-addr="+free[0], "-dns-addr="+free[1])
 	}
 	a.MustStart(t, "-retry-join="+m.addr.String())
@@ -27,10 +28,10 @@ func measureLarge(t *testing.T, p plan, path string) []row {
 	a.AwaitLog(t, fmt.Sprintf("EventMemberJoin: mock-%05d", p.mocks-1))
 	time.Sleep(p.settle) // includes the push/pulls that follow a join
 	peak, err := a.MemoryKiB("VmHWM")
-	must(t, err)
+	testutil.Require(t, err)
 
 	before, err := a.CPUTime()
-	must(t, err)
+	testutil.Require(t, err)
 	last, tick := "", time.Tick(tagInterval)
 	for i := range p.tagChanges {
 		<-tick
@@ -38,7 +39,7 @@ func measureLarge(t *testing.T, p plan, path string) []row {
 	}
 	a.AwaitLog(t, "EventMemberUpdate: "+last)
 	after, err := a.CPUTime()
-	must(t, err)
+	testutil.Require(t, err)
 	return []row{
 		{fmt.Sprintf("joining %d members: peak memory, MiB", p.mocks), float64(peak) / 1024},
 		{"CPU time for a change of tags, µs", float64((after - before).Microseconds()) / float64(p.tagChanges)},

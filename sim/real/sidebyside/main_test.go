@@ -97,7 +97,7 @@ type row struct {
 }
 
 func TestSideBySide(t *testing.T) {
-	must(t, checkFlags(*agentCount, *idleTime))
+	testutil.Require(t, checkFlags(*agentCount, *idleTime))
 	requireTheirs(t)
 	p := newPlan(*agentCount, *idleTime)
 	if testing.Short() {
@@ -126,7 +126,7 @@ func TestSideBySide(t *testing.T) {
 		fmt.Println("the traffic of queries and the restart behind a slow link are not measured: they need root")
 	}
 	fmt.Printf("side by side: %d agents each\n", p.agents)
-	must(t, printTable(os.Stdout, ours, theirs))
+	testutil.Require(t, printTable(os.Stdout, ours, theirs))
 }
 
 func requireTheirs(t *testing.T) {
@@ -158,11 +158,4 @@ func printTable(w io.Writer, ours, theirs []row) error {
 		fmt.Fprintf(tw, "%s\t%.1f\t%.1f\t%s\t\n", r.name, r.value, theirs[i].value, ratio)
 	}
 	return tw.Flush()
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

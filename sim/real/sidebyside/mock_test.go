@@ -13,6 +13,7 @@ import (
 
 	"serf/membership"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 	"serf/swim"
 	"serf/swim/msgpack"
 	"serf/transport/envelope"
@@ -33,10 +34,10 @@ var mockVersions = swim.Versions{1, 5, 2, 2, 5, 5}
 
 func startMocks(t *testing.T, n int) *mocks {
 	listener, err := net.Listen("tcp", process.LoopbackSubnet(t)+".1:0")
-	must(t, err)
+	testutil.Require(t, err)
 	m := &mocks{t: t, addr: netip.MustParseAddrPort(listener.Addr().String()), members: make([]swim.MemberState, n)}
 	m.packets, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(m.addr))
-	must(t, err)
+	testutil.Require(t, err)
 	for i := range n {
 		m.update(i)
 	}
@@ -72,7 +73,7 @@ func (m *mocks) changeTags(i int, to *process.Agent) string {
 	_, err := m.packets.WriteToUDPAddrPort(swim.AppendAlive(nil, &swim.AliveMessage{
 		Incarnation: s.Incarnation, Node: []byte(s.Info.Name), Addr: m.addr, Meta: s.Info.Meta, Versions: mockVersions[:],
 	}), netip.MustParseAddrPort(to.Bind))
-	must(m.t, err)
+	testutil.Require(m.t, err)
 	return s.Info.Name
 }
 

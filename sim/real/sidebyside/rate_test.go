@@ -11,6 +11,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const (
@@ -57,10 +58,10 @@ func measureRate(t *testing.T, p plan, path string) []row {
 
 func (c *cluster) subscribe(a *process.Agent) *rpc.Stream {
 	client, err := rpc.Dial(c.t.Context(), rpc.Options{Addr: a.RPC, Timeout: process.Timeout})
-	must(c.t, err)
+	testutil.Require(c.t, err)
 	c.t.Cleanup(func() { _ = client.Close() })
 	stream, err := client.Stream(c.t.Context(), "user")
-	must(c.t, err)
+	testutil.Require(c.t, err)
 	return stream
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const (
@@ -66,7 +67,7 @@ func measureSlowLink(t *testing.T, p plan, path string) []row {
 
 func (c *cluster) sendHistory(a *process.Agent) {
 	var client *rpc.Client
-	must(c.t, a.Host.Do(func() (err error) {
+	testutil.Require(c.t, a.Host.Do(func() (err error) {
 		client, err = rpc.Dial(c.t.Context(), rpc.Options{Addr: a.RPC, Timeout: process.Timeout})
 		return err
 	}))
@@ -74,6 +75,6 @@ func (c *cluster) sendHistory(a *process.Agent) {
 	random := make([]byte, base64.StdEncoding.DecodedLen(slowEventBytes))
 	for range c.history {
 		_, _ = rand.Read(random) // never fails
-		must(c.t, client.UserEvent(c.t.Context(), "history", base64.StdEncoding.AppendEncode(nil, random), false))
+		testutil.Require(c.t, client.UserEvent(c.t.Context(), "history", base64.StdEncoding.AppendEncode(nil, random), false))
 	}
 }

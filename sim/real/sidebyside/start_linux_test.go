@@ -11,6 +11,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // TestStart compares the processor time that an agent uses until its RPC server has replied. The
@@ -27,7 +28,7 @@ func TestStart(t *testing.T) {
 		ours, theirs = append(ours, timeStart(t, ourAgent)), append(theirs, timeStart(t, theirAgent))
 	}
 	const name = "serf agent: CPU time until RPC replies, ms"
-	must(t, printTable(os.Stdout, []row{{name, median(ours)}}, []row{{name, median(theirs)}}))
+	testutil.Require(t, printTable(os.Stdout, []row{{name, median(ours)}}, []row{{name, median(theirs)}}))
 }
 
 // timeStart starts and kills an agent. It returns the processor time until the first reply.
@@ -35,13 +36,13 @@ func timeStart(t *testing.T, a *process.Agent) time.Duration {
 	a.MustStart(t)
 	defer a.Kill()
 	client, err := rpc.Dial(t.Context(), rpc.Options{Addr: a.RPC, Timeout: process.Timeout})
-	must(t, err)
+	testutil.Require(t, err)
 	defer client.Close()
 	// Process.CPUTime counts in steps of 10 ms, which is about the time of a whole start. This is
 	// the clock that clock_getcpuclockid(3) returns.
 	const scheduledTime = 2
 	var used unix.Timespec
-	must(t, unix.ClockGettime(int32(^a.PID()<<3|scheduledTime), &used))
+	testutil.Require(t, unix.ClockGettime(int32(^a.PID()<<3|scheduledTime), &used))
 	if used.Nano() <= 0 {
 		t.Fatalf("%s has used no processor time", a.Path)
 	}

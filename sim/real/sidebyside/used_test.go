@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/agent/rpc"
+	"serf/sim/testutil"
 )
 
 const (
@@ -26,7 +27,7 @@ func measureUsed(t *testing.T, p plan, path string) []row {
 	a := c.Agents[0]
 	anonymousMiB := func() float64 {
 		kib, err := a.MemoryKiB("RssAnon")
-		must(t, err)
+		testutil.Require(t, err)
 		return float64(kib) / 1024
 	}
 	for range p.clients {
