@@ -54,7 +54,8 @@ serf_files:
 		s.keeps("web1", func() { s.play("") })
 		s.on("web1", "dpkg --purge serf; rm -r /etc/serf /var/cache/serf-ansible.deb")
 		s.on("lb1", "serf force-leave -prune web1")
-		s.on("web2", "echo 127.0.0.1 renamed >>/etc/hosts; hostname renamed") // which the agent does not notice
+		// A running agent keeps its name.
+		s.on("web2", "echo 127.0.0.1 renamed >>/etc/hosts; hostname renamed")
 		s.keeps("lb1 web1 web2", func() { s.play("") })
 		s.wantsMembers(2)
 	})
@@ -82,6 +83,12 @@ func TestMistakeBreaksOnlyOneHost(t *testing.T) {
 			s.await("lb1", "serf members -status=alive -tag port_ssh=22 | grep web2")
 		})
 	}
+	s.step("typos", func(s *site) {
+		s.write("host_vars/web1.yml", "serf_tags: {ssh_port: '22'}")
+		s.write("host_vars/web2.yml", "serf_settings: {checks: [ssh=tcp], event_handlers: [/opt/none]}")
+		s.rejects("", "port_ssh has left serf_tags", "'/opt/none' cannot be run")
+		s.local("rm -r host_vars")
+	})
 	s.step("drain without a check", func(s *site) {
 		s.on("web2", "serf tags -set drain_ssh=disk")
 		s.write("group_vars/serf.yml", service+"{}")
@@ -132,7 +139,7 @@ func TestNextRunFinishesAnInterruptedRun(t *testing.T) {
 	s.keeps("web2", func() { s.fails("", "UNREACHABLE") })
 	s.on("web1", "systemctl restart ssh")
 	s.play("")
-	s.on("lb1 web1 web2", "serf tags -list | grep a=b")
+	s.on("lb1 web1 web2", `grep '"a"' /var/lib/serf/tags.json`)
 
 	s.newVersion()
 	s.keeps("web2", func() { interrupt("deb-systemd-invoke", "restart") })

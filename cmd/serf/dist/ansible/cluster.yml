@@ -43,7 +43,9 @@
 
 - name: Verify the cluster
   hosts: "{{ '!all' if ansible_check_mode else 'serf' }}"
-  <<: *play
+  become: true
+  gather_facts: false
+  vars_files: [vars/main.yml]
   tasks:
     - name: Run serf doctor
       ansible.builtin.import_tasks: tasks/step.yml

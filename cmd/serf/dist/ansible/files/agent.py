@@ -69,7 +69,8 @@ class Agent:
     def require_no_release(self):
         tags = {tag for member in self.alive().values() for tag in member["tags"]}
         for service in sorted(services(tags, "port_", "down_")):
-            result = self.run("release", "-list", "-format=json", "-service=" + service, check=False)
+            result = self.run("release", "-list", "-format=json", "-service=" + service,
+                              check=False)
             if result.returncode != 0:
                 if service not in services(tags, "release_", "deploying_"):
                     continue  # A tag such as port_range=1-9 is not a service.
@@ -77,4 +78,4 @@ class Agent:
             release = json.loads(result.stdout)
             states = {server["state"] for server in release["servers"]}
             if release["in_progress"] or states & {"installing", "drained"}:
-                raise host.Busy(f"A release of {service} is still in progress. Repeat the run later.")
+                raise host.Busy(f"A release of {service} is in progress. Repeat the run later.")

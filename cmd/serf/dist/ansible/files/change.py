@@ -87,7 +87,8 @@ def record_intent(plan, before, restart):
 
 
 def install():
-    host.run("dpkg", "--install", "--force-confold", host.PACKAGE, env={"DPKG_FRONTEND_LOCKED": "1"})
+    host.run("dpkg", "--install", "--force-confold", host.PACKAGE,
+             env={"DPKG_FRONTEND_LOCKED": "1"})
 
 
 def write_key(key):

@@ -9,7 +9,7 @@ def main(inventory, orders):
         findings = running.findings()
         failures = [verify.describe(f) for f in findings if f["result"] == "fail"]
         if failures:
-            raise Stop("serf doctor has failed: " + "; ".join(failures))
+            raise Stop("All changes are made, but serf doctor fails: " + "; ".join(failures))
         return sorted({verify.describe(f) for f in findings if f["result"] == "warn"})
 
     return verify.eventually(examine)

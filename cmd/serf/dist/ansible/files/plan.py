@@ -65,7 +65,7 @@ def main(inventory, diff):
     own = addresses_in_network(plan.wanted)
     version, settings = trial.run(plan)
     current = current_settings()
-    require_drains(plan.tags, current, settings)
+    require_services(plan, current, settings)
 
     changes = [describe_package(version)] if version else []
     changes += ["write " + path for path in plan.write]
@@ -88,7 +88,8 @@ def main(inventory, diff):
                                 plan.content(settings["allowed_signers_file"]))
     # A running agent takes a new host name only at its next start.
     starts = version or plan.restart or not facts["name"]
-    return {**facts, "changes": changes, "new_name": settings["node_name"] if starts else facts["name"],
+    return {**facts, "changes": changes,
+            "new_name": settings["node_name"] if starts else facts["name"],
             "addresses": own + re.findall(r"^[\d.]+(?=:|$)", settings["advertise"]),  # behind NAT
             "seeds": plan.wanted.seeds,
             "package": version and host.digest(host.read(host.PACKAGE))}
@@ -108,7 +109,7 @@ def describe_signers(*contents):
         yield ("NOTE: a signer is removed or changed. If it has signed the wanted version, "
                "release that version again. Otherwise a broken release is not reverted.")
     if old and new - old:
-        yield "NOTE: a signer is added. If you have revoked it on the host, revoke it in serf_files."
+        yield "NOTE: a signer is added. If it was revoked on the host, remove it from serf_files."
 
 
 def current_settings():
@@ -120,12 +121,17 @@ def current_settings():
     return json.loads(result.stdout) if result.returncode == 0 else {}
 
 
-def require_drains(tags, current, settings):
-    """A drain needs a check. Without it, a server would get requests during its maintenance."""
+def require_services(plan, current, settings):
+    """Rejects the removal of only the tag or only the check of a service, where that does harm."""
     def checked(config):
         return {check.partition("=")[0] for check in config.get("checks", [])}
+    for service in checked(settings):
+        # After a typo such as http_port, one server after another would leave the load balancers.
+        if "port_" + service in plan.delete_tags:
+            raise Stop(f"port_{service} has left serf_tags, but its check stays. Restore the tag. "
+                       "To stop announcing the service, also remove the check from serf_settings.")
     for service in checked(current) - checked(settings):
-        if "drain_" + service in tags and "port_" + service in tags:
+        if "drain_" + service in plan.tags and "port_" + service in plan.tags:
             raise Stop(f"Removing the check of {service} would end its drain. Keep the check in "
                        f"serf_settings, or first delete the tag drain_{service}.")
 
@@ -133,9 +139,11 @@ def require_drains(tags, current, settings):
 def addresses_in_network(wanted):
     """Returns the host's addresses in serf_network, from which it must reach the seeds."""
     network = wanted.network
-    found = [(link, a) for link, a in survey.addresses() if ipaddress.ip_address(a["local"]) in network]
+    found = [(link, a) for link, a in survey.addresses()
+             if ipaddress.ip_address(a["local"]) in network]
     # Like the agent, prefer addresses that do not float between hosts.
-    fixed = [(link, a) for link, a in found if link != "lo" and a["prefixlen"] < network.max_prefixlen]
+    fixed = [(link, a) for link, a in found
+             if link != "lo" and a["prefixlen"] < network.max_prefixlen]
     links = sorted({link for link, _ in fixed or found})
     if not links:
         raise Stop(f"The host has no address in serf_network {network}.")
@@ -144,8 +152,8 @@ def addresses_in_network(wanted):
                    "Name a smaller network.")
     own = [address["local"] for _, address in fixed or found]
     for seed in wanted.seeds:
-        routes = json.loads(host.run("ip", "-json", "route", "get", seed, check=False).stdout or "[]")
-        if not any(route.get("prefsrc") in own for route in routes):
+        routes = host.run("ip", "-json", "route", "get", seed, check=False).stdout or "[]"
+        if not any(route.get("prefsrc") in own for route in json.loads(routes)):
             raise Stop(f"serf_network {network} is on {links[0]}, which does not lead to the seed "
                        f"{seed}. Correct serf_network or serf_seeds.")
     return own

@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 
+import agent
 import host
 from host import Stop
 from wanted import ids
@@ -66,8 +67,9 @@ def require_named_files(plan):
     for path in PATH.findall(re.sub(r"(?m)^\s*#.*", "", "\n".join(texts))):
         if path in plan.delete:
             raise Stop(f"{path} has left serf_files, but a setting, script or drop-in names it.")
-        is_absent = path.startswith(("/usr/lib/serf/", "/usr/share/serf/")) and not os.path.exists(path)
-        if (path in packaged or is_absent) and path not in files and not os.path.exists(ROOT + path):
+        is_absent = re.match("/usr/(lib|share)/serf/", path) and not os.path.exists(path)
+        needs_package = (path in packaged or is_absent) and path not in files
+        if needs_package and not os.path.exists(ROOT + path):
             raise Stop(f"serf_package lacks {path}, which a handler or another setting needs. "
                        "Take a later package, or change the setting.")
     for path in files:
@@ -94,7 +96,8 @@ def copy_files(plan):
 def require_valid_system_files(files):
     for path in files:
         # A broken rule can lock the playbook and the operator out.
-        if path.startswith("/etc/sudoers") and host.run("visudo", "-cf", ROOT + path, check=False).returncode:
+        is_for_sudo = path.startswith("/etc/sudoers")
+        if is_for_sudo and host.run("visudo", "-cf", ROOT + path, check=False).returncode:
             raise Stop(f"{path} in serf_files has a syntax error. Test it with visudo -cf.")
         if path.startswith(host.DROP_INS) and not path.endswith(".conf"):
             raise Stop(f"systemd would ignore {path} in serf_files. End the name with .conf.")
@@ -122,18 +125,21 @@ def validate(plan):
     output = result.stdout + result.stderr
     if result.returncode != 0:
         raise Stop(f"The agent of serf_package rejects the configuration, as {user}: {output}")
+    configured = PATH.findall(host.read(host.CONFIG).decode())
     for line in output.splitlines():
-        # A script outside serf_files may come later, for example with the application.
-        if "cannot be run" in line and ROOT in line:
-            raise Stop(f"Correct the entry in serf_files: {line}")
+        # A new host may get a script later, with the application. Only doctor warns of that.
+        missing = re.search(r"stat (/\S+): no such file", line)
+        is_added = missing and agent.is_running() and missing[1] not in configured
+        if "cannot be run" in line and (ROOT in line or is_added):
+            raise Stop(f"Correct serf_settings or serf_files: {line}")
     printed = host.run(*command, "-print-config").stdout
     require_rpc_access(json.loads(printed))
     return json.loads(printed.replace(ROOT, ""))
 
 
 def copy_of(path):
-    is_copied = os.path.isfile(ROOT + path) or os.path.dirname(path) in ("/var/lib/serf", "/run/serf")
-    return ROOT + path if is_copied else path
+    is_state = os.path.dirname(path) in ("/var/lib/serf", "/run/serf")
+    return ROOT + path if is_state or os.path.isfile(ROOT + path) else path
 
 
 def require_rpc_access(settings):

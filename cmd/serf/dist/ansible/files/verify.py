@@ -62,7 +62,7 @@ def main(inventory, orders):
         tags = running.tags()
         for service in set(before["serving"]) - running.serving():
             if "port_" + service in tags and "drain_" + service not in tags:
-                raise Stop(f"The service {service} worked before the change, but its check now says "
+                raise Stop(f"The service {service} worked before the change, but its check says "
                            f"'{running.info.get('checks', {}).get(service)}'. Correct the "
                            "inventory, or repair or drain the service.")
 

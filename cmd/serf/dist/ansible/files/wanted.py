@@ -14,7 +14,8 @@ from host import Stop
 TYPES = {"serf_package": str, "serf_network": str, "serf_seeds": list,
          "serf_settings": dict, "serf_tags": dict, "serf_files": list}
 TYPE_NAMES = {str: "a string", list: "a list, as in [a, b]", dict: "a mapping, as in {name: value}"}
-FIXED_SETTINGS = {"encrypt_key_file": host.KEY, "keyring_file": host.KEYRING, "tags_file": host.TAGS}
+FIXED_SETTINGS = {"encrypt_key_file": host.KEY, "keyring_file": host.KEYRING,
+                  "tags_file": host.TAGS}
 RESERVED_PATHS = (r"/etc/serf/([^/]*\.json|gossip\.key|ansible(/.*)?)|/var/lib/serf/.*"
                   r"|/etc/systemd/system/serf\.service|/usr/local/bin/serf")
 # An ID that Debian gives to no account. It stands for _serf until the package creates that user.
