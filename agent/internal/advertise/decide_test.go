@@ -236,6 +236,13 @@ var histories = []struct{ name, setting, start, inputs string }{
 		listed 10.9.0.100 => retire ask
 		host own alias => keep ask
 		host own alias`},
+	// The floating address may move to another host during the lapse.
+	{"no return to a floating address of another interface", "10.9.0.0/24", "10.9.0.100", `
+		host bond alias => unfloat 10.9.0.8 ask
+		host alias => logMissing
+		wait 1h
+		host alias
+		host bond => logPresent`},
 	{"lapse beside a floating address of another subnet", "10.0.0.0/8", "10.9.0.3", `
 		host own service
 		host service => replaceLost 10.7.0.1

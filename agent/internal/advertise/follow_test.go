@@ -184,3 +184,32 @@ func TestUnchangedHostCausesNoPushPull(t *testing.T) {
 		b.set(func() { testutil.WantList(t, "push/pulls", b.pulled) })
 	})
 }
+
+func TestLossNamesTheAddressThatARestartWouldTake(t *testing.T) {
+	for other, hints := range map[string]int{"alias": 1, "own": 0, "podman": 0, "shared": 0, "docker": 0} {
+		inBubble(t, other, func(t *testing.T) {
+			b := newBoot(t, startingAt("10.9.0.8", "10.0.0.0/8"))
+			b.changeHost("bond", other)
+			b.changeHost(other)
+			b.wantLines("restart this agent", hints)
+			b.wantLines("if the members can reach 10.9.0.100/32 on eth1", hints)
+		})
+	}
+}
+
+func TestBridgeIsNotAdvisedWhileALeaseIsMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBoot(t, startingAt("10.9.0.3", ""))
+		b.NoteState(b.current().Addr(), seed, &swim.State{}, false)
+		time.Sleep(yieldTime)
+		b.changeHost("docker")
+		b.submit(t.Context(), finding{listing: listing{addr: bridge}, input: func(d *decider, h hostState) decision {
+			return d.onListing(time.Now(), listing{addr: bridge}, h)
+		}})
+		b.wantLines("restore the address 10.9.0.3", 1)
+		b.wantLines("-advertise=", 0)
+
+		p := Path{advertised: b.current(), local: bridge.Addr(), peer: withPort("172.17.0.2")}
+		testutil.Want(t, "warning after a join", advertiseWarning(p, &b.cfg, true, localAddrs(b)), "")
+	})
+}

@@ -67,3 +67,13 @@ func (l List) Value(addr netip.AddrPort) string {
 	}
 	return netip.AddrPortFrom(ip, addr.Port()).String()
 }
+
+// Spare returns the address that a start would choose in network, if a hint may offer it in place
+// of a lost one. Other hosts usually reach neither a bridge for containers nor a loopback interface.
+func (l List) Spare(network netip.Prefix) (spare Addr, isFound bool) {
+	match, err := l.InNetwork(network)
+	if err != nil || match.onLoopback() || IsGuestBridge(match.Interface.Name) {
+		return Addr{}, false
+	}
+	return match, true
+}
