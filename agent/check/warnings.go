@@ -69,10 +69,11 @@ func (c Check) pathMistake() string {
 	return ""
 }
 
-// isInstalledProgram looks only at the usual folders. In a container, /health or /bin/ping may be
-// both a program and a route.
+// isInstalledProgram looks only at shell scripts and the usual folders. In a container, /health or
+// /bin/ping may be both a program and a route.
 func isInstalledProgram(path string) bool {
-	if !strings.HasPrefix(path, "/usr/") && !strings.HasPrefix(path, "/opt/") && !strings.HasPrefix(path, "/etc/") {
+	isInFolder := strings.HasPrefix(path, "/usr/") || strings.HasPrefix(path, "/opt/") || strings.HasPrefix(path, "/etc/")
+	if !isInFolder && !strings.HasSuffix(path, ".sh") {
 		return false
 	}
 	_, err := exec.LookPath(path)

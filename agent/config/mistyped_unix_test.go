@@ -69,7 +69,8 @@ func TestMistypedHandlersCauseWarnings(t *testing.T) {
 }
 
 func TestMistypedChecksCauseWarnings(t *testing.T) {
-	t.Chdir(t.TempDir())
+	dir := t.TempDir()
+	t.Chdir(dir)
 	testutil.Require(t, os.WriteFile("windows.sh", []byte("#!/bin/sh\r\n"), 0o755))
 	testutil.Require(t, os.WriteFile("bare.sh", []byte("true\n"), 0o755))
 	for want, texts := range map[string][]string{
@@ -79,11 +80,11 @@ func TestMistypedChecksCauseWarnings(t *testing.T) {
 		"a host or a port":   {"/:8080/healthz", "//localhost/healthz"},
 		"no interpreter":     {"exec:./bare.sh"},
 		"does not exist":     {"exec:sh /no/such/script"},
-		"write exec:":        {"/usr/bin/env"},
+		"write exec:":        {"/usr/bin/env", dir + "/bare.sh"},
 		"Windows line ends":  {"exec:./windows.sh hunter2"},
 		"only the next word": {"exec:sh -c login hunter2"},
 		"": {
-			"tcp", "/", "//healthz", "/health;jsessionid=1", "/health?a=1,b=/c,", "/$metadata", "/usr/status",
+			"tcp", "/", "//healthz", "/health;jsessionid=1", "/health?a=1,b=/c,", "/$metadata", "/usr/status", "/cgi-bin/health.sh",
 			`exec:sh -c "test -e $0" file`, "exec:sh -c true", "exec:sh bare.sh",
 		},
 	} {
@@ -104,5 +105,16 @@ func TestMistypedServiceTagsCauseWarnings(t *testing.T) {
 			key, value, _ := strings.Cut(text, "=")
 			wantWarning(t, text, Config{Checks: []string{"http=tcp"}, Tags: map[string]string{"port_http": "80", key: value}}, want)
 		}
+	}
+}
+
+func TestMistypedTagsWithoutACheckCauseWarnings(t *testing.T) {
+	for text, want := range map[string]int{
+		"port_http=80a": 1, "port_http=80,443": 1, "port_https=443443": 1, "role==web": 1,
+		"port_http=80": 0, "port_http=none": 0, "port_speed=10g": 0, "sign==": 0, "title===a==": 0, "id=YQ==": 0,
+	} {
+		key, value, _ := strings.Cut(text, "=")
+		c := Config{Tags: map[string]string{key: value}}
+		testutil.Want(t, text, len(c.tagMistakes())+len(c.ServiceWarnings()), want)
 	}
 }

@@ -84,7 +84,11 @@ func serviceTagMistake(key string, tags map[string]string, checked []string) str
 	if _, port, err := net.SplitHostPort(number); err == nil {
 		number = port
 	}
-	if _, isNumber := servicetag.ParsePort(number); isNumber && number != tags[key] {
+	_, isValid := servicetag.ParsePort(tags[key])
+	_, hasPort := servicetag.ParsePort(number)
+	// Only the name tells port_http=80a from a tag such as port_speed=10g.
+	isWebPort := (name == "http" || name == "https") && strings.ContainsAny(tags[key], "0123456789")
+	if !isValid && (hasPort || isWebPort) {
 		return "announces no service; write only the number of the port"
 	}
 	return ""
