@@ -153,8 +153,8 @@ func noServer(service string) string {
 }
 
 // filterNote shows the values of -tag as they have arrived, or returns "". systemd removes their
-// backslashes, and they then select no server.
-func filterNote(tags map[string]string) string {
+// backslashes, and they then select no server. unmatched is the result of unmatchedFilter.
+func filterNote(tags map[string]string, unmatched string) string {
 	flags := ""
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		flags += " -tag=" + journal.QuoteUnprintable(key+"="+tags[key])
@@ -162,7 +162,11 @@ func filterNote(tags map[string]string) string {
 	if flags == "" {
 		return ""
 	}
-	return " (members are selected by" + flags + ")"
+	note := " (members are selected by" + flags + ")"
+	if unmatched != "" {
+		note += "; check -tag first: " + unmatched
+	}
+	return note
 }
 
 // tagAdvice returns an addition to an error about a service whose name Consul reads as TAG.NAME.

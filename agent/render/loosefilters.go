@@ -1,6 +1,7 @@
 package render
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -18,13 +19,21 @@ type looseFilter struct {
 	whole     *regexp.Regexp // matches only whole values
 }
 
-// findLooseFilters returns the filters with alternatives, and logs those that match everything.
+// spacedAlternative matches a whole list of words such as (prod| canary). In other expressions, such
+// as (.* |)web, a space can be intended.
+var spacedAlternative = lazyRegexp(`^\(?[\w .|-]*( \||\| )[\w .|-]*\)?$`)
+
+// findLooseFilters returns the filters with alternatives, and logs those that match everything or
+// have a stray space.
 func findLooseFilters(tags map[string]string, log *reporter) (loose []looseFilter) {
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		expr := tags[key]
 		if re, err := rpc.CompileFilter(expr); err == nil && strings.HasPrefix(expr, "*") && re.MatchString("") {
 			log.printf(levelWarn, "-tag %q selects every member, even without that tag; in a regular expression, write .* for any text, or .+ for any value",
 				key+"="+expr)
+		}
+		if spacedAlternative().MatchString(expr) {
+			log.printf(levelWarn, "-tag %q has a space next to |, which is part of the value; remove it", key+"="+expr)
 		}
 		if whole, err := rpc.CompileFilter("(?:" + expr + ")"); err == nil && strings.Contains(expr, "|") {
 			loose = append(loose, looseFilter{key, expr, whole})
@@ -46,4 +55,25 @@ func reportLooseFilters(loose []looseFilter, v serverlist.View, log *reporter) (
 			f.key, journal.QuoteUnprintable(f.expr), journal.QuoteUnprintable(v.Members[i].Name))
 	}
 	return rest
+}
+
+// unmatchedFilter describes a -tag that matches no member, or returns "". The advice to allow an
+// empty list would otherwise hide a mistake such as evn=prod.
+func unmatchedFilter(tags map[string]string, members []serverlist.Member) string {
+	if len(members) == 0 || slices.ContainsFunc(members, func(m serverlist.Member) bool { return !m.Excluded }) {
+		return ""
+	}
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		re, err := rpc.CompileFilter(tags[key])
+		switch {
+		case err != nil || slices.ContainsFunc(members, func(m serverlist.Member) bool { return re.MatchString(m.Tags[key]) }):
+			continue
+		case !slices.ContainsFunc(members, func(m serverlist.Member) bool { return m.Tags[key] != "" }):
+			return fmt.Sprintf("no member has the tag %q", key)
+		case strings.Contains(tags[key], ","):
+			return fmt.Sprintf("no member matches %q; write (A|B) for several values, and repeat -tag for several tags", key+"="+tags[key])
+		}
+		return fmt.Sprintf("no member matches %q", key+"="+tags[key])
+	}
+	return ""
 }

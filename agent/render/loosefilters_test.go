@@ -24,3 +24,27 @@ func TestGlobThatMatchesEverythingIsLogged(t *testing.T) {
 	s.awaitLog(`-tag "role=*a*" selects every member`)
 	s.wantLog("selects every member", 1)
 }
+
+func TestSpaceBetweenAlternativesIsLogged(t *testing.T) {
+	s := newSite(t)
+	s.options.Tags = map[string]string{"zone": "(a| b)", "rack": "(.* |).*", "city": "(New York|)"}
+	defer s.start()()
+	s.awaitFile("out", "a ")
+	s.awaitLog(`-tag "zone=(a| b)" has a space`)
+	s.wantLog("has a space", 1)
+}
+
+func TestFilterThatMatchesNoMemberIsNamed(t *testing.T) {
+	for _, c := range []struct{ key, expr, want string }{
+		{"znoe", "a", `no member has the tag "znoe"`},
+		{"zone", "a,b", `no member matches "zone=a,b"; write (A|B)`},
+		{"zone", "x", `no member matches "zone=x"`},
+	} {
+		t.Run(c.expr, func(t *testing.T) {
+			s := newSite(t)
+			s.options.Tags = map[string]string{"rack": ".*", c.key: c.expr}
+			defer s.start()()
+			s.awaitStatus("check -tag first: " + c.want)
+		})
+	}
+}

@@ -107,6 +107,7 @@ type renderer struct {
 
 	unchecked map[string]bool // the services without a -check that have been logged
 	loose     []looseFilter   // those that have not been logged
+	unmatched string          // see unmatchedFilter
 }
 
 func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
@@ -185,6 +186,7 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 	}
 	d.input.markInFile(r.state.InFile)
 	r.loose = reportLooseFilters(r.loose, v, r.log)
+	r.unmatched = unmatchedFilter(r.state.Tags, v.Members)
 	if r.layout.usesServices() {
 		r.reportUnchecked(v)
 	}
@@ -215,7 +217,7 @@ func (r *renderer) reportUnchecked(v serverlist.View) {
 func (r *renderer) accept(p *page, err error) {
 	r.page, r.err = p, err
 	if _, isUnknown := errors.AsType[unknownList](err); isUnknown && err != errNoView {
-		r.err = fmt.Errorf("%w%s", err, filterNote(r.state.Tags))
+		r.err = fmt.Errorf("%w%s", err, filterNote(r.state.Tags, r.unmatched))
 	}
 	if err != nil {
 		for name := range r.checks {
@@ -241,7 +243,7 @@ func (r *renderer) accept(p *page, err error) {
 			lost = fmt.Errorf("the service %q has no server left, and keeps its previous list", name)
 		}
 		if instead := p.insteadOf(name); instead != "" {
-			missing = fmt.Errorf("%s%s; meanwhile, %s", noServer(name), filterNote(r.state.Tags), instead)
+			missing = fmt.Errorf("%s%s; meanwhile, %s", noServer(name), filterNote(r.state.Tags, r.unmatched), instead)
 		}
 		r.log.set("list "+name, levelErr, lost)
 		r.log.set("first "+name, levelWarn, missing)
