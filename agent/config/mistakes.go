@@ -150,7 +150,8 @@ func (c Config) tagMistakes() []string {
 			warnings = append(warnings, fmt.Sprintf("the name of the tag %q contains a quotation mark; remove it", name))
 		} else if mistake := textMistake(tags[name]); mistake != "" {
 			warnings = append(warnings, fmt.Sprintf("the tag %q %s", name, mistake))
-		} else if value := tags[name]; len(value) > 1 && strings.LastIndex(value, "=") == 0 { // as after -tag role==web
+		} else if value := tags[name]; len(value) > 1 && strings.LastIndex(value, "=") == 0 {
+			// The user has typed -tag role==web, for example.
 			warnings = append(warnings, fmt.Sprintf("the tag %q begins with =, which is part of the value; remove it", name))
 		}
 	}

@@ -19,8 +19,8 @@ type looseFilter struct {
 	whole     *regexp.Regexp // matches only whole values
 }
 
-// spacedAlternative matches a whole list of words such as (prod| canary). In other expressions, such
-// as (.* |)web, a space can be intended.
+// spacedAlternative matches a whole list of words such as (prod| canary). In other expressions,
+// such as (.* |)web, a space can be intended.
 var spacedAlternative = lazyRegexp(`^\(?[\w .|-]*( \||\| )[\w .|-]*\)?$`)
 
 // findLooseFilters returns the filters with alternatives, and logs those that match everything or

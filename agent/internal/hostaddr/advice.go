@@ -69,7 +69,8 @@ func (l List) Value(addr netip.AddrPort) string {
 }
 
 // Spare returns the address that a start would choose in network, if a hint may offer it in place
-// of a lost one. Other hosts usually reach neither a bridge for containers nor a loopback interface.
+// of a lost one. Other hosts usually reach neither a bridge for containers nor a loopback
+// interface.
 func (l List) Spare(network netip.Prefix) (spare Addr, isFound bool) {
 	match, err := l.InNetwork(network)
 	if err != nil || match.onLoopback() || IsGuestBridge(match.Interface.Name) {
