@@ -88,11 +88,18 @@ func (c *conclusion) impossibleAddress() (id, text, remedy string) {
 			fmt.Sprintf("ip link set %s up, or check its cable", journal.ShellWord(l.link.name))
 	case l.running && !l.configured && !ip.IsLoopback() && l.link == link{} && l.linksErr == nil:
 		text = fmt.Sprintf("this host no longer has the address %s, which this agent announces", ip)
+		if spare, isFound := l.addrs.Spare(l.AdvertiseNetwork); isFound && l.bind.Addr().IsUnspecified() {
+			return "address", text, fmt.Sprintf("restore the address, or restart the agent if the members can reach %v", spare) + restartsHere
+		}
 		// An agent with a network would not start with a bind address outside it.
 		if l.AdvertiseNetwork.IsValid() {
 			return "address", text, fmt.Sprintf("restore the address, or give this host another one in %v and restart the agent", l.AdvertiseNetwork) + restartsHere
 		}
-		return "address", text, "restore the address, or restart the agent with -bind=" + l.usable + restartsHere
+		usable := l.usable
+		if hostaddr.IsGuestBridge(l.links[l.usableIP].name) {
+			usable = "ADDRESS" // while a lease is missing, docker0 may be all that the host has
+		}
+		return "address", text, "restore the address, or restart the agent with -bind=" + usable + restartsHere
 	}
 	return "", "", ""
 }

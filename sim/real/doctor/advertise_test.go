@@ -278,6 +278,18 @@ func TestAdvertisedNetwork(t *testing.T) {
 			w.restart([]agent{a})
 			w.cured(a, "-quick")
 		},
+		"address-lost-beside-another": func(w *world) {
+			w.start(1)
+			a := w.addRented("-advertise=" + clusterNetwork)
+			a.Host.IP("-4 addr flush dev eth0", "addr add "+a.Host.Addr+"/32 dev eth0", "route add "+clusterNetwork+" dev eth0")
+			addInterface(a, "eth2", "10.91.9.9/24")
+			w.Join(a)
+			a.Host.IP("link del eth2")
+			r := w.awaitFinding(a, "this host no longer has the address")
+			w.part(describe(r.Checks...), "restart the agent if the members can reach "+a.Host.Addr+"/32 on eth0")
+			w.restart([]agent{a})
+			w.cured(a, "-quick")
+		},
 		"network-of-docker": func(w *world) {
 			w.start(1)
 			a := w.addRented("-advertise=172.16.0.0/12")
