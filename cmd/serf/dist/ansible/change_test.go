@@ -42,7 +42,7 @@ serf_files:
 	})
 	s.step("remove", func(s *site) {
 		s.on("web1", "ln -s /etc/serf /opt/link")
-		s.write("host_vars/web1.yml", "serf_tags:\n"+file("dest: /opt/link/crt, owner: _serf, mode: '0600', src: crt"))
+		s.write("host_vars/web1.yml", file("dest: /opt/link/crt, owner: _serf, mode: '0600', src: crt"))
 		s.play("")
 		s.on("web1", "test -e /etc/serf/crt; test ! -e /etc/serf/key")
 		s.on("web1", `test "$(serf tags -list)" = mine=1; test ! -e /etc/serf/token; ! grep log_level /etc/serf/serf.json`)
@@ -87,6 +87,14 @@ func TestMistakeBreaksOnlyOneHost(t *testing.T) {
 		s.write("host_vars/web1.yml", "serf_tags: {ssh_port: '22'}")
 		s.write("host_vars/web2.yml", "serf_settings: {checks: [ssh=tcp], event_handlers: [/opt/none]}")
 		s.rejects("", "port_ssh has left serf_tags", "'/opt/none' cannot be run")
+		s.local("rm -r host_vars")
+	})
+	s.step("lost settings", func(s *site) {
+		s.on("web2", "serf tags -set port_ssh=23")
+		s.await("web2", "serf members -name=web2 | grep down_ssh")
+		s.write("host_vars/web1.yml", "serf_settings:\nchecks: [ssh=tcp]")
+		s.write("host_vars/web2.yml", "serf_settings: {}")
+		s.rejects("", "serf_settings is empty", "would get requests without its check")
 		s.local("rm -r host_vars")
 	})
 	s.step("drain without a check", func(s *site) {

@@ -36,7 +36,7 @@ func TestInspectionRejectsWrongValues(t *testing.T) {
 		{{file("dest: " + dropIn + ".conf, " + rest), "would ignore line 1"}, {file("dest: " + dropIn + ", " + rest), "End the name with .conf"}},
 		{{"serf_settings: {event_handlers: [/usr/lib/serf/install-archive http]}", "needs /etc/serf/apps/http.conf"}},
 		{{"ansible_host: lb1", "lb1, web1 lead to the same host"}},
-		{{"serf_tags: {a: '{{ typo }}'}", "'typo' is undefined"}, {file("dest: '{{ other }}', " + rest), "'other' is undefined"}},
+		{{"serf_tags: {a: '{{ typo }}'}", "is undefined"}, {file("dest: '{{ other }}', " + rest), "cannot evaluate"}},
 		{{"serf_settings: {node_name: lb1}", "lb1, web1 would have the same name"}},
 		{{"serf_seeds: [10.0.0.2, 10.0.0.33]", "10.0.0.33 in serf_seeds"}},
 	} {

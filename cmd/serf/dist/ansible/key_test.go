@@ -23,7 +23,10 @@ func TestClusterOwnsTheKey(t *testing.T) {
 	s.step("most hosts run with the old key", func(s *site) {
 		s.on("lb1 web1", "systemctl stop serf")
 		key := s.rotate("web2")
-		s.on("lb1 web1", "systemctl start serf")
+		s.write("host_vars/web2.yml", "ansible_port: 23")
+		s.edit("10.0.0.3]", "10.0.0.3, 10.0.0.4]")
+		s.fails("--limit lb1,web1", "another encryption key")
+		s.local("rm -r host_vars")
 		s.await("lb1", "serf members -status=alive | grep web1")
 		s.rejects("", "Cannot tell which key is right", "lb1, web1; web2")
 		s.on("lb1 web1", "systemctl stop serf; rm /var/lib/serf/keyring.json /etc/serf/gossip.key")

@@ -94,10 +94,15 @@ func TestSiteKeepsServing(t *testing.T) {
 		s.wants(s.play(""), "release that version again", "a signer is added")
 		s.on("lb1", release+"v2")
 	})
+	s.step("lose the drop-in", func(s *site) {
+		s.edit("User=root", "Nice=1")
+		s.rejects("", "install-archive needs root")
+		s.edit("Nice=1", "User=root")
+	})
 	s.step("lock serf render out", func(s *site) {
 		s.write("host_vars/lb1.yml", "serf_settings: {rpc_addr: '127.0.0.1:7000'}")
-		s.on("lb1", "serf tags -delete lists_http") // so that doctor does not miss the list
-		s.fails("", "no longer reports that serf render keeps")
+		s.on("lb1", "serf tags -delete lists_http; systemctl stop serf")
+		s.fails("", "unit no longer reaches the agent")
 		s.on("lb1", "echo SERF_RPC_ADDR=127.0.0.1:7000 >>/etc/serf/render/nginx.conf; systemctl restart serf-render@nginx")
 		s.play("")
 	})

@@ -30,10 +30,10 @@ def services(tags, *prefixes):
 
 class Agent:
     def __init__(self):
-        # After an interrupted run, the agent may still have its earlier address or token.
-        self.env = host.state()["rpc"]
-        if not self.env or self.run("info", check=False).returncode != 0:
-            self.env = {"SERF_RPC_TIMEOUT": "10s", **rpc_environment(host.read_json(host.CONFIG))}
+        self.env = rpc_environment(host.read_json(host.CONFIG))
+        # After an interrupted run or an edit, the agent may have its earlier address or token.
+        if self.run("info", check=False).returncode != 0:
+            self.env = host.state()["rpc"]
         self.info = self.ask("info")
         self.name = self.info["agent"]["name"]
 

@@ -21,14 +21,16 @@ def main(inventory, orders):
             raise Stop("Another run has uploaded a different package. Repeat this run after it.")
         lock_dpkg()
     plan = Plan(inventory)
-    has_old_key = survey.primary_key() not in (None, key)
+    has_old_key = orders["old_key"] not in (None, key)
     restart = bool(package) or plan.restart or has_old_key
     running = agent.Agent() if agent.is_running() else None
+    if running:
+        running.require_no_release()  # whose drain would hide a service that works
     before = host.state()["before"] or verify.observe(running)
     if running:
         if restart:
             require_saved_state(running)
-        running.require_no_release()
+        running.require_no_release()  # again, because the tests above take seconds
     record_intent(plan, before, restart)
 
     if running:
@@ -42,7 +44,7 @@ def main(inventory, orders):
         host.remove(host.CONFIG)
         install()
         plan = Plan(inventory)
-    write_key(key)
+    write_key(key, has_old_key)
     write_files(plan)
 
     invocation = host.unit("InvocationID")
@@ -91,16 +93,16 @@ def install():
              env={"DPKG_FRONTEND_LOCKED": "1"})
 
 
-def write_key(key):
+def write_key(key, has_old_key):
     host.write(host.KEY, key.encode() + b"\n", *ids("root", "_serf"), 0o640)
-    if survey.primary_key() != key:
+    if has_old_key:
         host.remove(host.KEYRING)
     host.remember(keys=sorted({*host.state()["keys"], host.digest(key)}))
 
 
 def write_files(plan):
-    # The handlers of other members need the tags in member-join. An existing file can have drains.
-    if not os.path.exists(host.TAGS) and not agent.is_running():
+    # An agent must join with its new tags, such as a drain. plan.tags also has the saved ones.
+    if not agent.is_running():
         host.write(host.TAGS, json.dumps(plan.tags).encode(), *ids(plan.account("User")))
     for path in plan.write:
         host.write(path, *plan.wanted.files[path])

@@ -42,7 +42,8 @@ def main(listed, plans, surveys):
         "order": {"together": [name for name in changing if not is_running(run[name])],
                   "serial": [name for name in changing if is_running(run[name])]},
         "orders": {name: {"key": key, "old_key": h["key"], "package": h["package"],
-                          "peers": peers(h, hosts), "members": members} for name, h in run.items()},
+                          "peers": peers(h, hosts), "members": members, "silent": silent}
+                   for name, h in run.items()},
     }
 
 
@@ -87,8 +88,8 @@ def find_key(hosts):
 
 
 def require_witness(key, hosts, silent):
-    """An agent that is stopped, or has not joined since its start, may have missed a rotation."""
-    if not any(h["key"] == key and h["view"] in ("joined", "isolated") for h in hosts.values()):
+    """An agent that is stopped or cut off may have missed a rotation."""
+    if not any(h["key"] == key and h["view"] == "joined" for h in hosts.values()):
         raise Stop("Cannot tell which key is right: no agent that has joined the cluster responds, "
                    f"and {', '.join(silent)} may have a later key. Make one of these hosts "
                    "reachable, or remove them from the inventory if they are gone for good.")

@@ -8,6 +8,10 @@ def main(inventory, orders):
         verify.require_members(running, orders["members"])
         findings = running.findings()
         failures = [verify.describe(f) for f in findings if f["result"] == "fail"]
+        if orders["silent"]:
+            # Hosts that have missed a rotation together can form a cluster of their own.
+            failures += [verify.describe(f) for f in findings
+                         if "another encryption key" in f["text"]]
         if failures:
             raise Stop("All changes are made, but serf doctor fails: " + "; ".join(failures))
         return sorted({verify.describe(f) for f in findings if f["result"] == "warn"})

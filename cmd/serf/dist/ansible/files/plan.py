@@ -84,8 +84,9 @@ def main(inventory, diff):
         changes.append("enable the agent")
     if facts["unfinished"]:
         changes.append("finish and verify the change of an earlier run")
-    changes += describe_signers(host.read(current.get("allowed_signers_file", "")),
-                                plan.content(settings["allowed_signers_file"]))
+    if current.get("allowed_signers_file"):
+        changes += describe_signers(host.read(current["allowed_signers_file"]),
+                                    plan.content(settings["allowed_signers_file"]))
     # A running agent takes a new host name only at its next start.
     starts = version or plan.restart or not facts["name"]
     return {**facts, "changes": changes,
@@ -108,7 +109,7 @@ def describe_signers(*contents):
     if old - new:
         yield ("NOTE: a signer is removed or changed. If it has signed the wanted version, "
                "release that version again. Otherwise a broken release is not reverted.")
-    if old and new - old:
+    if new - old:
         yield "NOTE: a signer is added. If it was revoked on the host, remove it from serf_files."
 
 
@@ -131,9 +132,14 @@ def require_services(plan, current, settings):
             raise Stop(f"port_{service} has left serf_tags, but its check stays. Restore the tag. "
                        "To stop announcing the service, also remove the check from serf_settings.")
     for service in checked(current) - checked(settings):
-        if "drain_" + service in plan.tags and "port_" + service in plan.tags:
+        if "port_" + service not in plan.tags:
+            continue
+        if "drain_" + service in plan.tags:
             raise Stop(f"Removing the check of {service} would end its drain. Keep the check in "
                        f"serf_settings, or first delete the tag drain_{service}.")
+        if agent.is_running() and service not in agent.Agent().serving():
+            raise Stop(f"{service} is down, and would get requests without its check. Keep the "
+                       f"check in serf_settings, or also remove the tag port_{service}.")
 
 
 def addresses_in_network(wanted):

@@ -59,10 +59,12 @@ def require_named_files(plan):
     texts = [json.dumps(plan.wanted.settings), plan.drop_ins]
     texts += [file.content.decode(errors="replace") for path, file in files.items()
               if file.content.startswith(b"#!") or path.startswith("/etc/serf/apps/")]
-    for service in re.findall(r"/usr/lib/serf/install-archive +([\w-]+)", texts[0]):
+    for wrapper, service in re.findall(r'([^"]*)/usr/lib/serf/install-archive +([\w-]+)', texts[0]):
         path = f"/etc/serf/apps/{service}.conf"
         if path in plan.delete or not plan.content(path):
             raise Stop(f"The handler with install-archive needs {path}. Add it to serf_files.")
+        if plan.account("User") != "root" and not re.search("sudo|doas", wrapper):
+            raise Stop("install-archive needs root. Use sudo, or a drop-in with User=root.")
     packaged = host.run("dpkg-query", "--listfiles", "serf", check=False).stdout.split()
     for path in PATH.findall(re.sub(r"(?m)^\s*#.*", "", "\n".join(texts))):
         if path in plan.delete:

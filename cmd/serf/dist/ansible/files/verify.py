@@ -13,22 +13,25 @@ RELIST_SECONDS = 15  # until the load balancers list a server again
 def observe(running):
     """Returns what works before a change. running is None if there is no agent."""
     if not running:
-        return {"joined": False, "serving": [], "faults": None}
+        return {"joined": False, "serving": [], "faults": None, "lost_lists": 0}
     findings = running.findings()
     return {"joined": len(running.alive()) > 1, "serving": sorted(running.serving()),
-            "faults": [f["id"] for f in findings if f["result"] == "fail"],
-            "lists": current_lists(findings), "renderers": renderers()}
+            "faults": [f["id"] for f in faults(findings)], "lost_lists": lost_lists(findings)}
 
 
-def current_lists(findings):
-    # A restarted agent knows nothing of a serf render that its new token or address locks out, so
-    # the only sign is that a finding is missing.
-    return [f["text"] for f in findings if f["text"].startswith("serf render keeps")]
+def lost_lists(findings):
+    """Returns the number of serf-render@ units that do not report to the agent.
+
+    A restarted agent knows nothing of a serf render that its new token or address locks out, so the
+    only sign is that a finding is missing.
+    """
+    units = host.run("systemctl", "list-units", "--state=active,activating", "serf-render@*").stdout
+    reports = [f for f in findings if re.search("^serf render keeps|has been stale", f["text"])]
+    return max(0, units.count("serf-render@") - len(reports))
 
 
-def renderers():
-    units = host.run("systemctl", "list-units", "--state=active,activating,failed", "serf-render@*")
-    return re.findall(r"serf-render@\S+", units.stdout)
+def faults(findings):
+    return [f for f in findings if f["result"] == "fail" or "has been stale" in f["text"]]
 
 
 def describe(finding):
@@ -69,22 +72,18 @@ def main(inventory, orders):
     def has_no_new_fault(running):
         works(running)
         findings = running.findings()
-        for finding in findings:
-            if finding["result"] == "fail" and finding["id"] not in before["faults"]:
+        for finding in faults(findings):
+            if before["faults"] is not None and finding["id"] not in before["faults"]:
                 raise Stop("Since the change, serf doctor reports " + describe(finding))
-        lost = sorted(set(before["lists"]) - set(current_lists(findings)))
-        # After a failed run, the operator may have stopped a unit whose list is no longer needed.
-        if lost and set(before["renderers"]) <= set(renderers()):
-            raise Stop(f"Since the change, serf doctor no longer reports that {lost[0]}. If "
-                       "rpc_addr or the token has changed, give serf render the new value, and "
-                       "restart it.")
+        if lost_lists(findings) > before["lost_lists"]:
+            raise Stop("A serf-render@ unit no longer reaches the agent. If rpc_addr or the token "
+                       "has changed, give that unit the new value, and restart it.")
 
     eventually(works)
     if before["serving"]:
         # A changed check takes a service down only after three failures.
         time.sleep(max(RELIST_SECONDS, 4 * check_interval_seconds()))
-    if before["faults"] is not None:
-        eventually(has_no_new_fault)
+    eventually(has_no_new_fault)
     host.remember(before=None)
 
 

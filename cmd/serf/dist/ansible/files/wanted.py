@@ -40,11 +40,12 @@ def ids(owner, group=None):
 
 class Wanted:
     def __init__(self, variables, packages, sources):
-        variables = {name: value for name, value in variables.items() if value is not None}
         for name, value in variables.items():
             # After a typo such as serf_tag, the run would remove all tags.
             if name not in TYPES:
                 raise Stop(f"{name} is not known. The variables are {', '.join(TYPES)}.")
+            if value is None:
+                raise Stop(f"{name} is empty. Indent the lines that belong to it, or remove it.")
             if not isinstance(value, TYPES[name]):
                 raise Stop(f"{name} must be {TYPE_NAMES[TYPES[name]]}.")
         for name in "serf_package", "serf_network", "serf_seeds":

@@ -28,6 +28,8 @@
         {% set path = [_serf_folder, entry.src | string | expanduser] | path_join %}
         :{{ lookup('file', path, rstrip=false) | b64encode if path is file else 'missing' }}
         {% endfor %}
+  # For an undefined name, later versions would print the inventory's lines in spite of no_log.
+  when: ansible_version.full is version('2.19', '<') or (_serf_values | to_json) is defined
   register: _serf_read
   ignore_errors: true
   no_log: true
@@ -37,9 +39,9 @@
   ansible.builtin.fail:
     msg: >-
       Ansible cannot evaluate a variable that begins with serf_:
-      {{ _serf_read.msg | regex_search("'[a-zA-Z0-9_]+' is undefined|no attribute '[a-zA-Z0-9_]+'")
-         or 'check its expressions, the files that it reads, and the vault password' }}.
-  when: _serf_read is failed
+      {{ _serf_read.get('msg', '') | regex_search("'[a-zA-Z0-9_]+' is undefined|no attribute '[a-zA-Z0-9_]+'")
+         or 'possibly a name in it is undefined, or a file or the vault password is missing' }}.
+  when: _serf_read is failed or _serf_read is skipped
 
 - name: Upload the package, whose program validates the settings
   ansible.builtin.copy:
