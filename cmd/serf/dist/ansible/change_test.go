@@ -109,6 +109,28 @@ func TestMistakeBreaksOnlyOneHost(t *testing.T) {
 	})
 }
 
+func TestCheckIsRemovedOnlyFromAWorkingService(t *testing.T) {
+	s := newSite(t, "lb1", "web1", "web2")
+	const service = "serf_tags: {port_ssh: 22}\n"
+	const checked = service + "serf_settings: {checks: [ssh=tcp]}"
+	s.write("host_vars/web1.yml", checked)
+	s.write("host_vars/web2.yml", service)
+	s.play("")
+	s.step("the agent is stopped", func(s *site) {
+		s.on("web1", "systemctl stop serf")
+		s.write("host_vars/web1.yml", service)
+		s.rejects("", "would get requests without its check")
+		s.write("host_vars/web1.yml", checked)
+	})
+	s.step("a wrong first check is taken back", func(s *site) {
+		s.write("host_vars/web2.yml", service+"serf_settings: {checks: ['ssh=exec:false']}")
+		s.fails("", "ssh worked before the change")
+		s.write("host_vars/web2.yml", service)
+		s.play("")
+		s.await("lb1", "serf members -status=alive -tag port_ssh=22 | grep web2")
+	})
+}
+
 func TestSplitClusterFailsTheRun(t *testing.T) {
 	s := newSite(t, "lb1", "web1", "web2", "web3")
 	s.edit("web2:", "web[2:3]: {serf_seeds: [10.0.0.4, 10.0.0.5]}")

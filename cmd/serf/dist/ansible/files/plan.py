@@ -137,8 +137,10 @@ def require_services(plan, current, settings):
         if "drain_" + service in plan.tags:
             raise Stop(f"Removing the check of {service} would end its drain. Keep the check in "
                        f"serf_settings, or first delete the tag drain_{service}.")
-        if agent.is_running() and service not in agent.Agent().serving():
-            raise Stop(f"{service} is down, and would get requests without its check. Keep the "
+        if service in (host.state()["before"] or {}).get("serving", []):
+            continue  # The operator takes back a wrong check, which has failed the previous run.
+        if not agent.is_running() or service not in agent.Agent().serving():
+            raise Stop(f"{service} may be down, and would get requests without its check. Keep the "
                        f"check in serf_settings, or also remove the tag port_{service}.")
 
 
