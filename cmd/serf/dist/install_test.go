@@ -73,7 +73,7 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 					PREFIX/lib/systemd/system/serf.service | grep -v serf.plist >/root/named
 				xargs ls </root/named`, "PREFIX", tt.prefix))
 
-			h.run(strings.ReplaceAll(testutil.ManualExample(t, page, "sudo systemctl stop"), "sudo ", ""))
+			h.run(strings.ReplaceAll(testutil.ManualExample(t, "../../../docs/reference/install.md", "sudo systemctl stop"), "sudo ", ""))
 			h.run(`test -z "$(find /etc/systemd -name 'serf*.service'; systemctl list-units --no-legend --state=active 'serf*.service')"`)
 		})
 	}
