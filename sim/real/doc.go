@@ -8,6 +8,7 @@
 //   - run tests "serf run" with OpenSSH.
 //   - keys tests "serf keys", and follows its hints.
 //   - recipes runs the recipes of the manual with nginx and HAProxy.
+//   - playbook runs the Ansible playbook on hosts with systemd and SSH.
 //   - examples starts, reloads and restarts an agent with each configuration of the manual.
 //   - platforms runs the programs for ARM and Windows under qemu-user and Wine.
 //   - lab injects faults into agents in network namespaces.

@@ -1,8 +1,6 @@
 //go:build real
 
-// Package ansible tests the playbook on hosts with a real systemd, over SSH. The tests use the
-// ansible-playbook in PATH, and the package that "make deb" has built.
-package ansible
+package playbook
 
 import (
 	"bufio"
@@ -36,7 +34,7 @@ func newSite(t *testing.T, hosts ...string) *site {
 	}
 	s := &site{t: t, hosts: hosts}
 	var err error
-	s.repo, err = filepath.Abs("../../../..")
+	s.repo, err = filepath.Abs("../../..")
 	s.must(err)
 	s.dir, err = os.MkdirTemp("", "site") // t.TempDir is too long for the sockets of SSH
 	s.must(err)

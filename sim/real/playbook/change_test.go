@@ -1,6 +1,6 @@
 //go:build real
 
-package ansible
+package playbook
 
 import "testing"
 
