@@ -76,3 +76,10 @@ func TestCheckExplainsWhyScriptCannotRun(t *testing.T) {
 		}
 	}
 }
+
+// The syntax test reads the script from standard input, where a leading "-" is not an option.
+func TestLeadingDashIsNotASyntaxError(t *testing.T) {
+	if err := (Handler{Script: "-v; true"}).Check(); err != nil {
+		t.Error(err)
+	}
+}
