@@ -41,6 +41,11 @@ func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
 	h.wants(h.run("truncate -s -100K /srv/filler; ! "+release("v3")), "cannot unpack v3")
 	h.run("rm /srv/filler; " + release("v3") + "; grep v3 /root/running; cmp /root/large /srv/current/large")
 
+	// The script has its own lock, so the reference lets a handler under sudo omit flock.
+	withoutFlock := regexp.MustCompile(`flock -o \S+ `).ReplaceAllString(handler, "")
+	h.run("echo '_serf ALL=(root) NOPASSWD: /usr/bin/" + withoutFlock + "' >>/etc/sudoers.d/serf")
+	h.run(strings.Replace(release("v2"), handler, withoutFlock, 1) + "; grep v2 /root/running")
+
 	// A user who could open a lock could hold up a rollback. This host has had Debian's package, so
 	// it needs the command that Deploy has for that case.
 	h.run("chmod o-rx /var/lib/serf")
