@@ -396,7 +396,7 @@ func TestSlowVersionIsReleasedWithALongerWait(t *testing.T) {
 	s := newStage(t, advice.Purposes)
 	s.serve(2, "v1")
 	s.set("v2.broken") // until it has started
-	s.end(s.release("-wait-healthy=2s v2"), 2, `^v2 has not passed its check on web1 within -wait-healthy=2s\. If it needs longer`)
+	s.end(s.release("-wait-healthy=2s v2"), 2, `^v2 has not passed its check on web1 within -wait-healthy=2s\. .* still starting, raise that flag`)
 	c := s.release("-wait-healthy=3m v2")
 	s.awaitText(c, "^web1: after .* still waiting for its check to pass")
 	s.clear("v2.broken")

@@ -378,7 +378,7 @@ func TestOnlyAVersionThatHasNotComeUpMayNeedALongerWait(t *testing.T) {
 		want   string
 	}{
 		"check": {run.Result{Member: "a", Outcome: run.Unhealthy},
-			"v2 has not passed its check on a within -wait-healthy=30s. If it needs longer to start, raise that flag, and repeat."},
+			"v2 has not passed its check on a within -wait-healthy=30s. Read the application's log there. Only if the application was still starting, raise that flag, and repeat."},
 		"script":     {run.Result{Outcome: run.Failed}, ""},
 		"had passed": {run.Result{Outcome: run.Unhealthy, Cause: run.Cause{BrokeLate: true}}, ""},
 		"undo":       {run.Result{Outcome: run.Unhealthy, Cause: run.Cause{FailedUndo: "v1"}}, ""},
@@ -388,9 +388,15 @@ func TestOnlyAVersionThatHasNotComeUpMayNeedALongerWait(t *testing.T) {
 	}
 }
 
+func TestCrashedVersionGetsNoAdviceToWaitLonger(t *testing.T) {
+	r := Release{Version: "v2", WaitHealthy: time.Minute, Crashed: []string{"b"}}
+	r.Results = []run.Result{{Member: "a", Outcome: run.Unhealthy}, {Member: "b", Outcome: run.Unhealthy}}
+	testutil.Want(t, "advice", r.slowStart().String(), "v2 has crashed on b. Look for the cause in the application's log there.")
+}
+
 // An application that needs two minutes to start also fails its revert, and so stays down.
 func TestSlowStartOfTheOnlyServerNamesTheWait(t *testing.T) {
-	const slow = "v2 has not passed its check on a within -wait-healthy=30s. If it needs longer to start, raise that flag, and repeat."
+	const slow = "v2 has not passed its check on a within -wait-healthy=30s. Read the application's log there. Only if the application was still starting, raise that flag, and repeat."
 	down := []run.ReleaseStatus{{Member: "a", Version: Unfinished, State: "down"}, {Member: "b", Version: "v1", State: "down"}}
 	for name, c := range map[string]struct {
 		servers          int
