@@ -31,13 +31,7 @@ func (s *site) startShop(n int) *shopSite {
 	s.replaceInBlocks("http=/healthz", strings.TrimSpace(s.printed(applicationRecipe, "http=")))
 	s.replaceInBlocks("port_http=80\n", "port_http=8000\n")
 	w := &shopSite{wholeSite: &wholeSite{site: s}}
-	for _, recipe := range []string{nginxRecipe, haproxyRecipe, caddyRecipe, traefikRecipe} {
-		if _, err := exec.LookPath("traefik"); err != nil && recipe == traefikRecipe {
-			s.Logf("the site has no Traefik: %v", err)
-			continue
-		}
-		w.balancers = append(w.balancers, s.newBalancer(strings.ToLower(recipe), recipe))
-	}
+	w.addOneBalancerOfEachKind()
 	w.ci = s.newHost("ci")
 	w.signer = w.ci.sh(s.printed(deployRecipe, "ssh-keygen"))
 	w.serveArchives()
@@ -53,6 +47,17 @@ func (s *site) startShop(n int) *shopSite {
 	}
 	w.awaitLists(w.webs...)
 	return w
+}
+
+func (w *wholeSite) addOneBalancerOfEachKind() {
+	w.Helper()
+	for _, recipe := range []string{nginxRecipe, haproxyRecipe, caddyRecipe, traefikRecipe} {
+		if _, err := exec.LookPath("traefik"); err != nil && recipe == traefikRecipe {
+			w.Logf("the site has no Traefik: %v", err)
+			continue
+		}
+		w.balancers = append(w.balancers, w.newBalancer(strings.ToLower(recipe), recipe))
+	}
 }
 
 func (w *shopSite) publishShop() {
