@@ -1,10 +1,12 @@
 package config
 
 import (
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
 
+	"serf/agent/internal/hostaddr"
 	"serf/sim/testutil"
 )
 
@@ -47,6 +49,25 @@ func TestNetworkWithoutAnAddressIsOnlyAWarning(t *testing.T) {
 		if err := c.MissingAddress(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: the start waits for %v, want %q", bind, err, want)
 		}
+	}
+}
+
+// The key "interface" takes the first address of an interface. If that is not the address in the
+// advertised network, the start would fail with the advised name.
+func TestOnlyAnInterfaceThatSelectsTheAddressIsAdvised(t *testing.T) {
+	lo, err := net.InterfaceByName(loopback(t))
+	testutil.Require(t, err)
+	for _, tt := range []struct {
+		what, bind, addr string
+		want             []string
+	}{
+		{"first address", "0.0.0.0", "127.0.0.1/8", []string{lo.Name}},
+		{"later address", "0.0.0.0", "10.19.0.3/16", nil},
+		{"bound to another address", "127.0.0.1", "10.19.0.3/16", nil},
+		{"bound to all of IPv6", "[::]", "127.0.0.1/8", nil},
+	} {
+		addrs := hostaddr.List{{Prefix: netip.MustParsePrefix(tt.addr), Interface: lo}}
+		testutil.WantList(t, tt.what, withAddresses(tt.bind, "", "").interfacesSelecting(addrs), tt.want...)
 	}
 }
 
