@@ -5,6 +5,7 @@ package conform
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -99,7 +100,7 @@ func (a *agentProc) begin() {
 		cmd.WaitDelay = time.Second // a child can keep the output open
 	}
 	a.t.timeline.note("%s starts", a.Node)
-	a.t.must(a.Start(), "start the binary")
+	a.t.mustExecute(a.Start())
 	a.watchDelays(false)
 	started := a.Process
 	a.t.cleanup(func() {
@@ -110,6 +111,23 @@ func (a *agentProc) begin() {
 		started.Kill()
 	})
 	a.t.explain("serf "+strings.Join(a.Args, " "), a.printed)
+}
+
+// mustExecute ends the check if the binary could not be started. No rule was tested then.
+func (t *trial) mustExecute(err error) {
+	if err == nil {
+		return
+	}
+	hint := ""
+	switch {
+	case errors.Is(err, syscall.ENOEXEC):
+		hint = "\nhint: begin a script with a line such as #!/bin/sh, or build the program for this system and processor"
+	case errors.Is(err, syscall.ENOENT):
+		// The suite has found the file itself before it began.
+		hint = "\nhint: check that the interpreter in the line #! exists, and that the line has no Windows line ending; " +
+			"for a compiled program, check its dynamic loader with ldd"
+	}
+	t.prepare("the program starts", func() { t.failf("expected: the program can be executed\nseen:     %v%s", err, hint) })
 }
 
 // awaitReady waits for the ports of the agent. Other checks than those of the gossip ports wait for

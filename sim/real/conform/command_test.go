@@ -38,6 +38,9 @@ func (t *trial) runEnv(env []string, args ...string) result {
 	if ctx.Err() != nil {
 		t.failf("expected: serf %s exits within %s\nseen:     %s", strings.Join(args, " "), 2*replyTimeout, r.all())
 	}
+	if cmd.Process == nil {
+		t.mustExecute(err)
+	}
 	t.must(err, "run "+process.Ours)
 	return r
 }
@@ -86,7 +89,8 @@ func (t *trial) sharedAgent() *agentProc {
 		if s.trial.stalled.Load() {
 			t.stall("the machine has delayed the start of the shared agent")
 		}
-		t.failf("start the shared agent: %s", s.trial.failure)
+		t.preparation = "the shared agent starts"
+		t.failf("%s", s.trial.failure)
 	}
 	a := *s.agent
 	a.t, a.shared = t, true

@@ -102,6 +102,32 @@ func TestTrialStartNamesWhatIsMissing(t *testing.T) {
 	}
 }
 
+func TestProgramThatCannotBeExecutedGetsAReport(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ text, cause, hint string }{
+		"no interpreter line": {"exit 0\n", "exec format error", "such as #!/bin/sh"},
+		"other processor":     {"\x7fELF\x02\x01\x01", "exec format error", "for this system and processor"},
+		"missing interpreter": {"#!/missing/python9\n", "no such file", "the interpreter in the line #! exists"},
+		"Windows line ending": {"#!/bin/sh\r\nexit 0\r\n", "no such file", "no Windows line ending"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			agent, junit := "-agent="+writeFile(t, "member", c.text), writeFile(t, "report.xml", "an earlier report")
+			out, ok := runSuite(t, agent, "-level=wire", "-junit="+junit)
+			if ok {
+				t.Error("the run has succeeded")
+			}
+			wantTexts(t, out, "the trial start of ", c.cause, c.hint)
+			wantTexts(t, readJUnit(t, junit).Suites[0].Cases[0].Failure.Text, c.cause)
+
+			// Without a level, the checks run. These use a shared agent, their own, and a command.
+			out, _ = runSuite(t, agent, "-test.run=^Test(Gossip|CLI)$//^(names-are-case-sensitive|join-is-copied|help-command-is-127)$")
+			if n := strings.Count(out, "rule:     (not tested"); n != 3 || strings.Contains(out, "panic") {
+				t.Errorf("%d checks say that their rule was not tested, want 3:\n%s", n, out)
+			}
+		})
+	}
+}
+
 // The agent has other tags than the checks give it, and so fails all three wire checks of Tags.
 func TestKnownDifferencesAndJUnitReport(t *testing.T) {
 	needOurAgent(t)

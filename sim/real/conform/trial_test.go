@@ -101,11 +101,12 @@ func (t *trial) evidence() string {
 	return b.String()
 }
 
-// deaths describes the agents that have exited although the check did not expect that.
+// deaths describes the agents that have exited although the check did not expect that. An agent
+// whose program could not be executed has no process, and has not died.
 func (t *trial) deaths() string {
 	var b strings.Builder
 	for _, a := range t.agents {
-		if a.exited() && !a.exitExpected {
+		if a.Process != nil && a.exited() && !a.exitExpected {
 			fmt.Fprintf(&b, "The agent %s has died: %s. %s\n", a.Node, a.State(), a.lastWords())
 		}
 	}
