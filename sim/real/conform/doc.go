@@ -33,9 +33,13 @@
 // The level wire requires no rule that Protocol marks as ours or optional. A check must also pass
 // on a busy machine: wait with letRun instead of sleeping, and use wanProfile if the agent's own
 // suspicion of a silent member would change the result. Pings are not a clock, because an agent may
-// also send them outside probes. Put a step that a short delay can still fail into timed, and a
-// step that is not the subject of the check into prepare. A failure after a longer delay is never a
-// verdict: runCheck repeats the check, and reports it as undecided if the delays continue.
+// also send them outside probes. Put a step that a short delay can still fail into timed. A failure
+// after a longer delay is never a verdict: runCheck repeats the check, and reports it as undecided
+// if the delays continue.
+//
+// A failure must name the rule that the agent has broken, so the statement must cover all that the
+// check demands. Put a step that tests another rule into relyOn, or into prepare if it needs
+// several rules.
 //
 // Try a rule in more than its shortest case: after the timers have run out, at each limit of size,
 // after a ring buffer has gone round, with two things of one name at a time, and in a large

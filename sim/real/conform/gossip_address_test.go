@@ -14,27 +14,35 @@ import (
 // expectReached checks that the agent sends to a peer by each field that can have its address. The
 // requests come from another peer, so that the agent cannot just reply to their source.
 func (t *trial) expectReached(a *agentProc, p, target *peer) {
+	defer func() {
+		// A message that the peers cannot decrypt is missing, although the agent has sent it.
+		if p.key != nil && p.undecodable()+target.undecodable() > 0 {
+			t.reliedOn = rule{}
+		}
+	}()
 	target.join(a)
-	target.await("a probe", isKind(typePing))
+	target.awaitBy(membersAreProbed, "a probe", isKind(typePing))
 	p.send(a, target.ping(a, 7))
-	target.awaitAck(7)
-	p.pingIndirectly(a, p.indirect(4242, target, true))
+	t.relyOn(ackGoesToSource, func() { target.awaitAck(7) })
+	t.relyOn(helperPassesAck, func() { p.pingIndirectly(a, p.indirect(4242, target, true)) })
 	p.send(a, user(serfQuery, target.query(5, 1, "up")))
-	target.await("the ack of its query", isReplyTo(1))
+	target.awaitBy(queryIsAcked, "the ack of its query", isReplyTo(1))
 	p.send(a, append(user(serfRelay, relayTo(target)), message(serfResponse, response{LTime: 9, ID: 2, From: p.name})...))
-	target.await("the relayed reply", isReplyTo(2))
+	target.awaitBy(relayIsPassedOn, "the relayed reply", isReplyTo(2))
 	lost := target.indirect(4300, p, true)
 	lost.Node = "unknown"
 	p.send(a, message(typeIndirectPing, lost))
-	target.await("a nack", isNack(4300))
-	target.awaitNewEvent(a, p)
+	target.awaitBy(helperSendsNack, "a nack", isNack(4300))
+	t.relyOn(newIsGossiped, func() { target.awaitNewEvent(a, p) })
 	target.setSilent(true, false)
 	var i indirectPing
 	t.timed(func() { // failed probes slow the agent down
-		target.awaitStream("a ping", isStream(typePing))
-		i = decodeAs[indirectPing](p.await("an indirect ping about "+target.name, isIndirectPingFor(target.name)).body)
+		t.relyOn(streamPingFollows, func() { target.awaitStream("a ping", isStream(typePing)) })
+		i = decodeAs[indirectPing](p.awaitBy(helpersAreAsked, "an indirect ping about "+target.name, isIndirectPingFor(target.name)).body)
 	})
-	t.equal("Target and Port", fmt.Sprint(net.IP(i.Target), i.Port), fmt.Sprint(net.IP(target.addr()), target.port))
+	t.relyOn(helpersAreAsked, func() {
+		t.equal("Target and Port", fmt.Sprint(net.IP(i.Target), i.Port), fmt.Sprint(net.IP(target.addr()), target.port))
+	})
 	for _, r := range target.streamsSince(0) {
 		t.expect(strings.Contains(r.layers, "encrypt") == (target.key != nil), "streams that are encrypted if the agent has a key", r)
 	}

@@ -13,7 +13,9 @@ import (
 func (p *peer) expectRefutation(a *agentProc, kind byte, incarnation, want uint32) {
 	p.send(a, message(kind, failureReport{incarnation, a.Node, p.name}))
 	m := p.await(fmt.Sprintf("alive about %s with incarnation %d", a.Node, want), isAliveAt(a.Node, want))
-	p.t.equal("port of the refutation", decodeAs[alive](m.body).Port, uint16(7946))
+	p.t.relyOn(rule{inStates, "A refutation has the agent's own port."}, func() {
+		p.t.equal("port of the refutation", decodeAs[alive](m.body).Port, uint16(7946))
+	})
 }
 
 var failureReportChecks = []check{
@@ -89,8 +91,7 @@ var failureReportChecks = []check{
 	{"12.3", "suspect-shows-as-suspect", wire, inStates,
 		"A suspect message with a newer incarnation makes an alive member suspect, with that incarnation.", func(t *trial) {
 			a, p := t.cluster(wanProfile)
-			p.send(a, message(typeAlive, p.silentMember("x", 5)))
-			a.awaitStatus("x", "alive")
+			p.add(a, p.silentMember("x", 5))
 			p.send(a, message(typeSuspect, failureReport{6, "x", "reporter"}))
 			p.awaitEntry(a, "x", "is suspect with incarnation 6", func(n nodeState) bool { return n.State == stateSuspect && n.Incarnation == 6 })
 			m, _ := a.member("x")
@@ -100,10 +101,8 @@ var failureReportChecks = []check{
 		"An alive message with the known incarnation does not end the suspicion of a silent member.", func(t *trial) {
 			a, p := t.cluster(wanProfile)
 			x := p.silentMember("x", 5)
-			p.send(a, message(typeAlive, x))
-			a.awaitStatus("x", "alive")
-			p.send(a, message(typeSuspect, failureReport{5, "x", "reporter"}))
-			p.awaitEntry(a, "x", "is suspect", func(n nodeState) bool { return n.State == stateSuspect })
+			p.add(a, x)
+			p.suspect(a, "x", 5, "reporter")
 			p.send(a, message(typeAlive, x))
 			p.addMember(a, "y", tags(nil))
 			n, _ := p.entry(a, "x")
@@ -112,11 +111,10 @@ var failureReportChecks = []check{
 	{"12.3", "old-suspicion-is-ignored", wire, inStates,
 		"A suspect message with an older incarnation of another member is not gossiped on.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, message(typeAlive, p.silentMember("x", 5)))
-			a.awaitStatus("x", "alive")
+			p.add(a, p.silentMember("x", 5))
 			p.send(a, message(typeSuspect, failureReport{4, "x", "reporter"}))
 			p.send(a, message(typeAlive, p.silentMember("y", 1)))
-			p.await("alive about y", isAbout(typeAlive, "y"))
+			p.awaitBy(updatesAreGossiped, "alive about y", isAbout(typeAlive, "y"))
 			p.never("no suspicion of x by the reporter", func(m received) bool {
 				return isAbout(typeSuspect, "x")(m) && decodeAs[failureReport](m.body).From == "reporter"
 			})
@@ -126,8 +124,7 @@ var failureReportChecks = []check{
 			a, p := t.cluster()
 			p.send(a, message(typeSuspect, failureReport{4, "unknown", "reporter"}))
 			p.send(a, message(typeDead, failureReport{4, "unknown", "reporter"}))
-			p.send(a, message(typeAlive, p.silentMember("y", 1)))
-			a.awaitStatus("y", "alive")
+			p.add(a, p.silentMember("y", 1))
 			t.equal("members", len(a.members()), 3)
 			p.never("no message about the unknown member", func(m received) bool { return subject(m) == "unknown" })
 		}},
@@ -135,8 +132,7 @@ var failureReportChecks = []check{
 		"A suspect that refutes with the same tags causes neither member-failed nor member-update.", func(t *trial) {
 			a, p := t.cluster()
 			x := p.silentMember("x", 5)
-			p.send(a, message(typeAlive, x))
-			a.awaitStatus("x", "alive")
+			p.add(a, x)
 			p.send(a, message(typeSuspect, failureReport{5, "x", "reporter"}))
 			p.awaitEntry(a, "x", "is suspect", func(n nodeState) bool { return n.State == stateSuspect })
 			x.Incarnation = 6
@@ -148,8 +144,7 @@ var failureReportChecks = []check{
 	{"12.4", "dead-is-believed", wire, inStates,
 		"A dead message about a silent member marks it dead, and is gossiped on, but a repeated one is not.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, message(typeAlive, p.silentMember("x", 5)))
-			a.awaitStatus("x", "alive")
+			p.add(a, p.silentMember("x", 5))
 			p.send(a, message(typeDead, failureReport{5, "x", "reporter"}))
 			a.awaitStatus("x", "failed")
 			n, _ := p.entry(a, "x")
@@ -164,32 +159,27 @@ var failureReportChecks = []check{
 	{"12.4", "dead-by-itself-has-left", wire, inStates,
 		"A dead message whose From equals its Node marks that member left.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, message(typeAlive, p.silentMember("x", 5)))
-			a.awaitStatus("x", "alive")
+			p.add(a, p.silentMember("x", 5))
 			p.send(a, message(typeDead, failureReport{5, "x", "x"}))
 			p.awaitEntry(a, "x", "has left", func(n nodeState) bool { return n.State == stateLeft })
 		}},
 	{"12.4", "old-death-is-ignored", wire, inStates,
 		"A dead message with an older incarnation is ignored.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, message(typeAlive, p.silentMember("x", 5)))
-			a.awaitStatus("x", "alive")
+			p.add(a, p.silentMember("x", 5))
 			p.send(a, message(typeDead, failureReport{4, "x", "reporter"}))
-			p.send(a, message(typeAlive, p.silentMember("y", 1)))
-			a.awaitStatus("y", "alive")
+			p.add(a, p.silentMember("y", 1))
 			m, _ := a.member("x")
 			t.equal("status of x", m.Status, "alive")
 		}},
 	{"12.4", "a-later-leave-does-not-turn-dead-into-left", wire, inStates,
 		"A dead message about a member that is already dead is ignored, even if that member sent it.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, message(typeAlive, p.silentMember("x", 5)))
-			a.awaitStatus("x", "alive")
+			p.add(a, p.silentMember("x", 5))
 			p.send(a, message(typeDead, failureReport{5, "x", "reporter"}))
-			a.awaitStatus("x", "failed")
+			t.prepare("x fails", func() { a.awaitStatus("x", "failed") })
 			p.send(a, message(typeDead, failureReport{6, "x", "x"}))
-			p.send(a, message(typeAlive, p.silentMember("y", 1)))
-			a.awaitStatus("y", "alive")
+			p.add(a, p.silentMember("y", 1))
 			n, _ := p.entry(a, "x")
 			t.equal("state of x in the table", n.State, stateDead)
 		}},
@@ -250,13 +240,11 @@ var failureReportChecks = []check{
 		"An alive message with the known incarnation does not make a silent dead member alive.", func(t *trial) {
 			a, p := t.cluster()
 			x := p.silentMember("x", 5)
-			p.send(a, message(typeAlive, x))
-			a.awaitStatus("x", "alive")
+			p.add(a, x)
 			p.send(a, message(typeDead, failureReport{5, "x", "reporter"}))
-			a.awaitStatus("x", "failed")
+			t.prepare("x fails", func() { a.awaitStatus("x", "failed") })
 			p.send(a, message(typeAlive, x))
-			p.send(a, message(typeAlive, p.silentMember("y", 1)))
-			a.awaitStatus("y", "alive")
+			p.add(a, p.silentMember("y", 1))
 			m, _ := a.member("x")
 			t.equal("status of x", m.Status, "failed")
 		}},
@@ -288,8 +276,7 @@ var failureReportChecks = []check{
 		"With the local profile and three members, one confirmation shortens a suspicion from 18 s, but not below 3 s.", func(t *trial) {
 			a, p := t.cluster()
 			start := time.Now() // the agent's own probe can begin the suspicion
-			p.send(a, message(typeAlive, p.silentMember("x", 5)))
-			a.awaitStatus("x", "alive")
+			p.add(a, p.silentMember("x", 5))
 			p.send(a, message(typeSuspect, failureReport{5, "x", "first"}))
 			p.send(a, message(typeSuspect, failureReport{5, "x", "second"}))
 			a.awaitStatus("x", "failed")
@@ -319,11 +306,10 @@ var failureReportChecks = []check{
 			// Seven members expect four confirmations. They ack, because a confirmation by the
 			// agent itself would replace the awaited message in its gossip queue.
 			for _, name := range []string{"v", "w", "x", "y", "z"} {
-				p.send(a, message(typeAlive, p.liveMember(name, 5)))
-				a.awaitStatus(name, "alive")
+				p.add(a, p.liveMember(name, 5))
 			}
 			p.send(a, message(typeSuspect, failureReport{5, "x", "first"}))
-			p.await("the first suspicion", isSuspectFrom("first"))
+			p.awaitBy(updatesAreGossiped, "the first suspicion", isSuspectFrom("first"))
 			p.send(a, message(typeSuspect, failureReport{5, "x", "second"}))
 			p.await("the confirmation", isSuspectFrom("second"))
 		}},

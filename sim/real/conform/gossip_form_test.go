@@ -65,9 +65,8 @@ var formChecks = []check{
 		"Text and bytes are sent in the raw forms, and neither as str8 nor as bin, also if they have 32 to 255 bytes.", func(t *trial) {
 			long := strings.Repeat("n", 40)
 			a, p := t.start(setup{node: long, args: []string{"-tag", "k=" + long}}), t.peer("p1")
-			p.join(a)
-			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: long, Payload: []byte(long)}))
-			a.awaitStored(long)
+			p.joinFirst(a)
+			p.store(a, userEvent{LTime: 5, Name: long, Payload: []byte(long)})
 			s := a.table()
 			t.expectOldProfile("the push/pull", s.body[:len(s.body)-len(s.user)])
 			t.expectOldProfile("the user state", s.user)
@@ -75,25 +74,28 @@ var formChecks = []check{
 			t.expectOldProfile("the tags", n.Meta)
 			t.prepare("the agent refutes a suspicion", func() { p.expectRefutation(a, typeSuspect, 1, 2) })
 			t.expectOldProfile("an alive message", p.await("an alive message", isAbout(typeAlive, a.Node)).body)
-			t.expectOldProfile("a ping", p.await("a ping", isKind(typePing)).body)
-			p.ask(a, p.query(5, 1, "up"), "an ack", isAckOf)
+			t.expectOldProfile("a ping", p.awaitBy(membersAreProbed, "a ping", isKind(typePing)).body)
+			p.askForAck(a, p.query(5, 1, "up"))
 			t.expectOldProfile("the ack of a query", p.await("the ack", isReplyTo(1)).body)
 			// The peer sends only the old profile, so this also holds for messages that are passed
 			// on.
 			x := t.peer(strings.Repeat("x", 40))
-			x.join(a)
+			x.joinFirst(a)
 			q := x.query(6, 2, "_serf_conflict")
 			q.Payload, q.RelayFactor = []byte(x.name), 1
-			t.expectOldProfile("a vote", x.ask(a, q, "a vote", isAnswerOf).Payload)
+			var r response
+			t.relyOn(voteIsAnswered, func() { r = x.ask(a, q, "a vote", isAnswerOf) })
+			t.expectOldProfile("a vote", r.Payload)
 			x.setSilent(true, true)
-			t.awaitAny("a suspect message", x.isAccused(typeSuspect), p, x)
+			t.relyOn(silenceIsSuspected, func() { t.awaitAny("a suspect message", x.isAccused(typeSuspect), p, x) })
 			for _, m := range slices.Concat(p.since(0), x.since(0)) {
 				t.expectOldProfile(show(m), m.body)
 			}
 			a, p = t.encryptedCluster()
 			q = p.query(5, 1, "_serf_list-keys")
 			q.Payload = keyQuery(nil)
-			t.expectOldProfile("a list of keys", p.ask(a, q, "a list of keys", isAnswerOf).Payload)
+			t.relyOn(keysAreListed, func() { r = p.ask(a, q, "a list of keys", isAnswerOf) })
+			t.expectOldProfile("a list of keys", r.Payload)
 		}},
 	{"3.2", "unknown-keys-are-skipped-everywhere", wire, inEncoding,
 		"An unknown key is skipped in each kind of message: in acks, indirect pings, push/pulls, queries, and alive, suspect and dead messages.", func(t *trial) {
@@ -113,9 +115,13 @@ var formChecks = []check{
 			p.setSilent(true, true)
 			p.expectNoSuspicion(a)
 			p.resume()
+			// Without the unknown keys, these messages show whether the agent handles them at all.
+			p.askForAck(a, p.query(4, 2, "plain"))
+			x := p.silentMember("x", 1)
+			p.send(a, message(typeIndirectPing, p.indirectTo(6, x)))
+			p.awaitBy(helperSendsNack, "a nack", isNack(6))
 			p.send(a, user(serfQuery, extended(p.query(5, 1, "up"))))
 			p.await("the ack of its query", isReplyTo(1))
-			x := p.silentMember("x", 1)
 			p.send(a, message(typeIndirectPing, extended(p.indirectTo(7, x))))
 			p.await("a nack", isNack(7))
 			p.send(a, message(typeAlive, extended(x)))

@@ -78,6 +78,9 @@ func ownStreamChecks() []check {
 				return false
 			}})
 			p.setSilent(true, false)
+			t.relyOn(streamPingFollows, func() {
+				t.eventuallyIn(2*replyTimeout, "a ping over a stream", func() (any, bool) { return plain(noMatch), numbers.Load() > 0 })
+			})
 			t.eventuallyIn(2*replyTimeout, "acks during three pings over a stream", func() (any, bool) {
 				return plain(fmt.Sprintf("acks during %d of %d", acked.Load(), numbers.Load())), acked.Load() >= 3
 			})

@@ -83,7 +83,11 @@ var streamChecks = []check{
 			m := message(serfUserEvent, userEvent{LTime: 5, Name: "by-stream"})
 			p.slowDown()
 			t.must(p.write(t.dial(a.gossip()), a.Node, append(message(typeUser, userHeader{len(m)}), m...)), "write a stream")
-			a.awaitLTime("event_time", 6)
+			t.eventually("a clock for events that has moved", func() (any, bool) {
+				clock := a.userState().EventLTime
+				return clock, clock > 1
+			})
+			t.relyOn(eventMovesClock, func() { a.awaitLTime("event_time", 6) })
 			p.fence(a, 1)
 		}},
 	{"4.9", "empty-user-stream-is-harmless", hardening, inStreams,
@@ -118,8 +122,7 @@ var streamChecks = []check{
 			t.equal("port", n.Port, uint16(7946))
 			t.expect(strings.HasSuffix(string(n.Addr), string(netIP(a.ip))), "the agent's address", n.Addr)
 			p.addDeparted(a)
-			p.send(a, event(5, "earlier", nil))
-			a.awaitStored("earlier")
+			p.store(a, userEvent{LTime: 5, Name: "earlier"})
 			s = t.peer("p2").pushPull(a, true, nil)
 			n, _ = s.node("left1")
 			t.timed(func() { t.equal("state of a member that has left", n.State, stateLeft) })
@@ -218,7 +221,7 @@ var streamChecks = []check{
 			n.Vsn = []byte{6, 7, 6, 2, 5, 5}
 			p.pushPull(a, true, nil, n)
 			q := t.peer("p2")
-			q.join(a)
+			q.joinFirst(a)
 			_, listed := a.member(p.name)
 			t.expect(!listed, "the incompatible peer is not a member", a.members())
 		}},
@@ -229,7 +232,7 @@ var streamChecks = []check{
 			n.Vsn = []byte{1, 5, 2, 6, 7, 6}
 			p.pushPull(a, true, nil, n)
 			q := t.peer("p2")
-			q.join(a)
+			q.joinFirst(a)
 			_, listed := a.member(p.name)
 			t.expect(!listed, "the incompatible peer is not a member", a.members())
 		}},
@@ -313,8 +316,7 @@ var streamChecks = []check{
 	{"15", "push-pull-repeats", wire, inPushPull,
 		"Within three push/pull intervals, the agent starts a push/pull with Join false, its table and its user state, and merges both parts of the reply.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, event(5, "known", nil))
-			a.awaitStored("known")
+			p.store(a, userEvent{LTime: 5, Name: "known"})
 			x := p.silentMember("x", 1).entry(stateAlive)
 			missed := serfStateFields{EventLTime: 8, Events: []*eventSlot{{7, []slotEvent{{"missed", nil}}}}}
 			p.mu.Lock()

@@ -31,7 +31,7 @@ func isVerdictOf(a *agentProc) func(received) bool {
 func (t *trial) ackingMember(a *agentProc, name string) *peer {
 	x := t.peer(name)
 	x.setSilent(false, false)
-	t.prepare(name+" joins "+a.Node, func() { x.join(a) })
+	x.joinFirst(a)
 	return x
 }
 
@@ -128,7 +128,7 @@ var suspicionChecks = []check{
 			a, p := t.cluster(lanProfile)
 			p.addMember(a, "x", tags(nil))
 			t.timed(func() {
-				start := p.await("the agent's suspicion of x", isAbout(typeSuspect, "x")).at
+				start := p.awaitBy(silenceIsSuspected, "the agent's suspicion of x", isAbout(typeSuspect, "x")).at
 				took := p.await("a dead message about x", isAbout(typeDead, "x")).at.Sub(start)
 				t.expect(took > 3*time.Second, "4 s of suspicion", took)
 			})

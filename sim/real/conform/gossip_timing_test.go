@@ -126,7 +126,7 @@ var timingChecks = []check{
 			var helpers []*peer
 			for i := range 4 {
 				helpers = append(helpers, t.peer(fmt.Sprint("h", i)))
-				helpers[i].join(a)
+				helpers[i].joinFirst(a)
 			}
 			target.setSilent(true, false) // it stays alive, and so is probed again
 			t.eventuallyIn(2*replyTimeout, "three indirect pings with one SeqNo", func() (any, bool) {

@@ -391,8 +391,10 @@ func (p *peer) joinWithVersions(a *agentProc, vsn ...byte) {
 	p.own.Vsn = vsn
 	own := p.own
 	p.mu.Unlock()
-	p.pushPull(a, true, serfState(serfStateFields{}), own)
-	a.awaitStatus(p.name, "alive")
+	p.t.prepare(fmt.Sprint(p.name, " joins with the versions ", vsn), func() {
+		p.pushPull(a, true, serfState(serfStateFields{}), own)
+		a.awaitStatus(p.name, "alive")
+	})
 }
 
 // expectCloseAfterEnd sends bytes, closes the sending direction, and checks that the agent closes

@@ -393,7 +393,7 @@ func subject(m received) string {
 }
 
 // awaitPings waits for n pings with different numbers, which may have been received before.
-func (p *peer) awaitPings(n int) { p.awaitPingsSince(0, n) }
+func (p *peer) awaitPings(n int) { p.t.relyOn(membersAreProbed, func() { p.awaitPingsSince(0, n) }) }
 
 // awaitPingsSince waits for n pings with different numbers after a mark.
 func (p *peer) awaitPingsSince(mark, n int) {

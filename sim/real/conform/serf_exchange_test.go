@@ -40,7 +40,7 @@ var exchangeChecks = []check{
 	{"8.1", "events-lie-in-their-slots", wire, inUserState,
 		"A received user event appears in the user state, with its Lamport time, name and payload.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "deploy", Payload: []byte("v1")}))
+			p.send(a, event(5, "deploy", []byte("v1")))
 			a.awaitStored("deploy")
 			s := a.userState()
 			i := slices.IndexFunc(s.Events, func(e *eventSlot) bool { return e != nil })
@@ -93,14 +93,16 @@ var exchangeChecks = []check{
 			a, p := t.cluster()
 			p.addFailed(a, "failed")
 			p.addFailed(a, "left")
-			p.expectGossip(a, user(serfJoin, joinIntent{20, "failed"}), user(serfLeave, leaveIntent{LTime: 20, Node: "left"}), user(serfJoin, joinIntent{20, p.name}))
+			t.prepare("the members get intents", func() {
+				p.expectGossip(a, user(serfJoin, joinIntent{20, "failed"}), user(serfLeave, leaveIntent{LTime: 20, Node: "left"}), user(serfJoin, joinIntent{20, p.name}))
+			})
 			s := serfStateFields{
 				QueryLTime:   9,
 				StatusLTimes: map[string]uint64{"failed": 19, "left": 10, p.name: 0, "unknown": 5, "unknown-left": 5},
 				LeftMembers:  []string{"failed", "unknown-left"},
 			}
 			p.pushPull(a, false, serfState(s), p.self(1))
-			a.awaitLTime("query_time", 9)
+			t.relyOn(clocksAreMerged, func() { a.awaitLTime("query_time", 9) })
 			p.letRun(a, 500*time.Millisecond)
 			got := a.userState()
 			delete(got.StatusLTimes, a.Node)
@@ -110,8 +112,7 @@ var exchangeChecks = []check{
 	{"8.2", "every-missed-event-is-merged", wire, inUserState,
 		"The agent stores each event of a user state: several in one slot, those after empty slots, those behind its clock, those of a time that it knows, and also if a member sends Join true.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, event(1100, "known", nil))
-			a.awaitStored("known")
+			p.store(a, userEvent{LTime: 1100, Name: "known"})
 			s := serfStateFields{EventLTime: 1101, Events: make([]*eventSlot, 512)}
 			want := [][]byte{event(1100, "known", nil)}
 			for ltime := uint64(590); ltime <= 1100; ltime += 3 {
@@ -135,7 +136,7 @@ var exchangeChecks = []check{
 			p.pushPull(a, false, message(serfPushPull, fields{"EventLTime": 513, "Events": []fields{slot}, "Unknown": 1}), p.self(1))
 			a.awaitStored("quiet")
 			p.send(a, user(serfUserEvent, userEvent{LTime: 600, Name: "loud"}))
-			p.await("the other event", isEvent("loud"))
+			p.awaitBy(newIsGossiped, "the other event", isEvent("loud"))
 			p.never("no gossip about the event learned", isEvent("quiet"))
 		}},
 	{"8.2", "other-types-are-ignored", hardening, inUserState,
@@ -228,14 +229,14 @@ var eventChecks = []check{
 			largest := padded(1+512, func(padding []byte) []byte { return event(6, "x", padding) })
 			unusual := [][]byte{largest, event(7, "", []byte("x")), event(8, "\xff\x00", nil)}
 			p.expectGossip(a, unusual...)
-			a.awaitAllStored(unusual...)
+			t.relyOn(eventIsStored, func() { a.awaitAllStored(unusual...) })
 		}},
 	{"9.2", "events-are-stored-once", wire, inUserEvents,
 		"A repeated user event is neither gossiped nor stored again, but one with a different time, name or payload is new.", func(t *trial) {
 			a, p := t.cluster()
 			event := user(serfUserEvent, userEvent{LTime: 5, Name: "twice", Payload: []byte("x")})
 			p.send(a, event)
-			p.await("the event", isEvent("twice"))
+			p.awaitBy(newIsGossiped, "the event", isEvent("twice"))
 			p.expectGossipToEnd(a, "the event", event, isEvent("twice"))
 			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "twice", Payload: []byte("y")}))
 			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "other", Payload: []byte("x")}))
@@ -271,17 +272,17 @@ var eventChecks = []check{
 	{"9.2", "user-state-repeats-no-event", wire, inUserEvents,
 		"A user event with CC and an empty payload is not stored again if a user state has it without CC, and with nil as its payload.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "twice", Payload: []byte{}, CC: true}))
-			a.awaitStored("twice")
+			p.store(a, userEvent{LTime: 5, Name: "twice", Payload: []byte{}, CC: true})
 			events := []*eventSlot{{5, []slotEvent{{"twice", nil}}}, {6, []slotEvent{{"later", nil}}}}
 			p.pushPull(a, false, serfState(serfStateFields{EventLTime: 7, Events: events}), p.self(1))
+			t.relyOn(eventsAreMerged, func() { a.awaitStored("later") })
 			t.equal("number of stored events", len(a.awaitStored("later")), 2)
 		}},
 	{"9.2", "late-events-are-gossiped", wire, inUserEvents,
 		"A new user event with the earliest of the last 512 Lamport times is gossiped on, and one that is 20,000 behind does not keep circulating.", func(t *trial) {
 			a, p := t.cluster()
 			p.send(a, user(serfUserEvent, userEvent{LTime: 20000, Name: "new"}))
-			a.awaitLTime("event_time", 20001)
+			t.relyOn(eventMovesClock, func() { a.awaitLTime("event_time", 20001) })
 			// An agent that stores that many Lamport times gossips the first copy.
 			p.expectGossipToEnd(a, "the ancient event", user(serfUserEvent, userEvent{LTime: 3, Name: "ancient"}), isEvent("ancient"))
 			p.send(a, user(serfUserEvent, userEvent{LTime: 20000 - 511, Name: "late"}))

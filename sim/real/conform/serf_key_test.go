@@ -33,17 +33,21 @@ func (p *peer) expectKeyring(a *agentProc, ltime uint64, keys ...[]byte) {
 	for _, key := range keys {
 		want = append(want, keyText(key))
 	}
-	r := p.askKeys(a, ltime, "_serf_list-keys", keyQuery(nil))
+	var r keyResponse
+	p.t.relyOn(keysAreListed, func() { r = p.askKeys(a, ltime, "_serf_list-keys", keyQuery(nil)) })
 	p.t.equal("Keys", r.Keys, want)
-	p.t.equal("PrimaryKey", r.PrimaryKey, want[0])
+	p.t.relyOn(primaryKeyIsListed, func() { p.t.equal("PrimaryKey", r.PrimaryKey, want[0]) })
 }
 
 // askVote asks the agent which member has a name.
 func (p *peer) askVote(a *agentProc, ltime uint64, name string) vote {
 	q := p.query(ltime, uint32(ltime), "_serf_conflict")
 	q.Payload = []byte(name)
-	r := p.ask(a, q, "a vote", isAnswerOf)
-	p.t.expect(len(r.Payload) > 0 && r.Payload[0] == serfConflict, "Serf message 6 as payload", r.Payload)
+	var r response
+	p.t.relyOn(voteIsAnswered, func() {
+		r = p.ask(a, q, "a vote", isAnswerOf)
+		p.t.expect(len(r.Payload) > 0 && r.Payload[0] == serfConflict, "Serf message 6 as payload", r.Payload)
+	})
 	return decodeAs[vote](r.Payload[1:])
 }
 
@@ -52,7 +56,7 @@ func keyQuery(key []byte) []byte { return message(serfKeyRequest, keyRequest{key
 // encryptedCluster returns an encrypted agent with a peer that has joined.
 func (t *trial) encryptedCluster() (*agentProc, *peer) {
 	a, p := t.encrypted(key1)
-	t.prepare("p1 joins "+a.Node, func() { p.join(a) })
+	p.joinFirst(a)
 	return a, p
 }
 
@@ -74,10 +78,10 @@ var keyQueryChecks = []check{
 			p.awaitAck(1) // opened with key1
 		}},
 	{"12.1", "use-changes-the-primary-key", wire, inInternal,
-		"After _serf_use-key, the agent does not keep its primary key: it encrypts packets and streams with the named key.", func(t *trial) {
+		"After _serf_use-key, the agent does not keep its primary key: it encrypts packets and streams with the named key, and lists that key first.", func(t *trial) {
 			a, p := t.encryptedCluster()
 			p.useKeys(key1, key2)
-			p.changeKeys(a, 5, "_serf_install-key", key2)
+			t.prepare("a second key is installed", func() { p.changeKeys(a, 5, "_serf_install-key", key2) })
 			p.changeKeys(a, 6, "_serf_use-key", key2)
 			p.fence(a, 1)
 			onlyNew := wrapping{key: key2}
@@ -90,7 +94,7 @@ var keyQueryChecks = []check{
 	{"12.1", "removed-key-is-rejected", wire, inInternal,
 		"After _serf_remove-key, the agent no longer lists the key, and ignores packets with it.", func(t *trial) {
 			a, p := t.agentWithKeyring(key1, key2), t.peer("p1", wrapping{key: key1})
-			p.join(a)
+			p.joinFirst(a)
 			p.changeKeys(a, 5, "_serf_remove-key", key2)
 			p.expectKeyring(a, 6, key1)
 			p.raw(a, seal(1, key2, p.ping(a, 1), nil))
@@ -119,7 +123,7 @@ var keyQueryChecks = []check{
 			change("_serf_remove-key", keys[0])
 			change("_serf_remove-key", keys[2])
 			r := p.askKeys(a, 101, "_serf_list-keys", keyQuery(nil))
-			t.equal("PrimaryKey", r.PrimaryKey, keyText(keys[5]))
+			t.relyOn(primaryKeyIsListed, func() { t.equal("PrimaryKey", r.PrimaryKey, keyText(keys[5])) })
 			for i, key := range keys {
 				isKept := i != 0 && i != 2
 				t.equal(fmt.Sprintf("the list has key %d", i), slices.Contains(r.Keys, keyText(key)), isKept)
@@ -139,26 +143,26 @@ var keyQueryChecks = []check{
 			p.fence(a, 1) // the ack opens with key2
 		}},
 	{"12.1", "use-of-an-unknown-key", wire, inInternal,
-		"The response to _serf_use-key has Result false if the key is not installed.", func(t *trial) {
+		"The response to _serf_use-key has Result false if the key is not installed, and the list of keys stays the same.", func(t *trial) {
 			a, p := t.encryptedCluster()
 			t.equal("Result", p.askKeys(a, 5, "_serf_use-key", keyQuery(key2)).Result, false)
 			p.expectKeyring(a, 6, key1)
 		}},
 	{"12.1", "remove-of-the-primary", wire, inInternal,
-		"The response to _serf_remove-key has Result false for the primary key.", func(t *trial) {
+		"The response to _serf_remove-key has Result false for the primary key, and the list of keys stays the same.", func(t *trial) {
 			a, p := t.agentWithKeyring(key1, key2), t.peer("p1", wrapping{key: key1})
-			p.join(a)
+			p.joinFirst(a)
 			t.equal("Result", p.askKeys(a, 5, "_serf_remove-key", keyQuery(key1)).Result, false)
 			p.expectKeyring(a, 6, key1, key2)
 		}},
 	{"12.1", "remove-of-an-absent-key", wire, inInternal,
-		"The response to _serf_remove-key has Result true if the key is not installed.", func(t *trial) {
+		"The response to _serf_remove-key has Result true if the key is not installed, and the list of keys stays the same.", func(t *trial) {
 			a, p := t.encryptedCluster()
 			t.equal("Result", p.askKeys(a, 5, "_serf_remove-key", keyQuery(key2)).Result, true)
 			p.expectKeyring(a, 6, key1)
 		}},
 	{"12.1", "install-of-a-short-key", wire, inInternal,
-		"The response to _serf_install-key has Result false for a key of 5, 20, 33 or 64 bytes.", func(t *trial) {
+		"The response to _serf_install-key has Result false for a key of 5, 20, 33 or 64 bytes, and the list of keys stays the same.", func(t *trial) {
 			a, p := t.encryptedCluster()
 			for i, length := range []int{5, 20, 33, 64} {
 				t.equal(fmt.Sprint("Result for ", length, " bytes"), p.askKeys(a, uint64(1+i), "_serf_install-key", keyQuery(testKey(0, length))).Result, false)
@@ -248,7 +252,7 @@ var keyQueryChecks = []check{
 			}
 			a := t.agentWithKeyring(keys...)
 			p := t.peer("p1", wrapping{key: key1})
-			p.join(a)
+			p.joinFirst(a)
 			r := p.askKeys(a, 5, "_serf_list-keys", keyQuery(nil))
 			t.equal("answer", r.Message, fmt.Sprintf("truncated key list response, showing first %d of 30 keys", len(r.Keys)))
 			t.expect(r.Result && len(r.Keys) > 10 && len(r.Keys) < 20, "fewer keys than fit in 1024 bytes", len(r.Keys))
@@ -267,8 +271,7 @@ var conflictChecks = []check{
 			x := p.alive(1)
 			x.Node = "x"
 			x.Port, x.Addr, x.Meta = 61946, netIP(freeAddress()), tags(map[string]string{"k": "v"})
-			p.send(a, message(typeAlive, x))
-			a.awaitStatus("x", "alive")
+			p.add(a, x)
 			claimant := t.peer("x")
 			claimant.send(a, message(typeAlive, claimant.alive(9)))
 			p.awaitHandled(a, 6, 100)
@@ -291,14 +294,14 @@ var conflictChecks = []check{
 			a, p := t.cluster()
 			q := p.query(5, 1, "_serf_conflict")
 			q.Payload = []byte("n1")
-			p.ask(a, q, "an ack", isAckOf)
+			p.askForAck(a, q)
 			q = p.query(6, 2, "_serf_conflict")
 			q.Payload = []byte("p1")
-			p.ask(a, q, "a vote", isAnswerOf)
+			t.relyOn(voteIsAnswered, func() { p.ask(a, q, "a vote", isAnswerOf) })
 			p.never("no vote", serfIs(serfResponse, func(r response) bool { return r.ID == 1 && isAnswerOf(r) }))
 		}},
 	{"13", "conflict-about-self-asks", wire, inConflicts,
-		"An alive message with the agent's name and another address makes it send _serf_conflict with that name, its own address, the time of its clock and time for the votes.", func(t *trial) {
+		"An alive message with the agent's name and another address makes it send _serf_conflict with that name, its own address, the time of its clock and time for the votes; its own entry keeps its address.", func(t *trial) {
 			a, p := t.cluster(wanProfile) // see causeConflict
 			own, _ := a.table().node(a.Node)
 			p.awaitHandled(a, 1000, 1)
@@ -390,12 +393,12 @@ func (p *peer) voteOnName(a *agentProc, addr []byte) query {
 // query.
 func (p *peer) claimName(a *agentProc) query {
 	for _, name := range []string{"v2", "v3"} {
-		p.send(a, message(typeAlive, p.liveMember(name, 1)))
-		a.awaitStatus(name, "alive")
+		p.add(a, p.liveMember(name, 1))
 	}
 	p.t.mayExitInStall = true
 	p.send(a, message(typeAlive, p.t.peer(a.Node).alive(9)))
-	q, _ := p.awaitQuery("_serf_conflict")
+	var q query
+	p.t.prepare("the agent asks for votes on its name", func() { q, _ = p.awaitQuery("_serf_conflict") })
 	return q
 }
 
@@ -441,7 +444,7 @@ var coordinateChecks = []check{
 		"After an ack with a coordinate, the agent stores it and lowers the Error of its own.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
 			p.setPayload(message(1, coordinate{Vec: make([]float64, 8), Error: 1.5, Height: 1e-5}))
-			p.join(a)
+			p.joinFirst(a)
 			t.eventually("an error below 1.5", func() (any, bool) {
 				c := a.coordinate("n1")
 				return c, c.Error < 1.5 && !math.IsNaN(c.Error)
@@ -452,7 +455,7 @@ var coordinateChecks = []check{
 		"An ack whose Payload does not begin with 1 leaves the agent's coordinate unchanged.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
 			p.setPayload(message(9, coordinate{Vec: make([]float64, 8), Error: 1.5, Height: 1e-5}))
-			p.join(a)
+			p.joinFirst(a)
 			p.awaitPings(3)
 			t.equal("own coordinate", a.coordinate("n1"), coordinate{Vec: make([]float64, 8), Error: 1.5, Height: 1e-5})
 		}},
@@ -460,7 +463,7 @@ var coordinateChecks = []check{
 		"An ack with a coordinate of 3 dimensions leaves the agent's coordinate unchanged.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
 			p.setPayload(message(1, coordinate{Vec: make([]float64, 3), Error: 1.5, Height: 1e-5}))
-			p.join(a)
+			p.joinFirst(a)
 			p.awaitPings(3)
 			p.expectFreshCoordinate(a)
 		}},
@@ -470,7 +473,7 @@ var coordinateChecks = []check{
 			vec := make([]float64, 8)
 			vec[3] = math.Inf(1)
 			p.setPayload(message(1, coordinate{Vec: vec, Error: 1.5, Height: 1e-5}))
-			p.join(a)
+			p.joinFirst(a)
 			p.awaitPings(3)
 			p.expectFreshCoordinate(a)
 		}},
@@ -478,7 +481,7 @@ var coordinateChecks = []check{
 		"After some probes, serf rtt prints the estimated round-trip time between two members in ms.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
 			p.setPayload(message(1, coordinate{Vec: make([]float64, 8), Error: 1.5, Height: 1e-5}))
-			p.join(a)
+			p.joinFirst(a)
 			p.awaitPings(2)
 			t.eventually("an estimate", func() (any, bool) {
 				r := a.cli("rtt", "p1", "n1")

@@ -33,7 +33,7 @@ var memoryChecks = []check{
 			p.expectGossipToEnd(a, "events that share a slot", compound(earlier[0], earlier[1], last[0], last[511]), isCopyOf(earlier...))
 			s := serfStateFields{QueryLTime: 9, Events: []*eventSlot{{1100 - 513, []slotEvent{{"earlier", nil}}}}}
 			p.pushPull(a, false, serfState(s), p.self(1))
-			a.awaitLTime("query_time", 9)
+			t.relyOn(clocksAreMerged, func() { a.awaitLTime("query_time", 9) })
 			a.awaitAllStored(last...)
 			p.expectNoGossip(a, "repeated events", last...)
 		}},
@@ -65,7 +65,9 @@ var memoryChecks = []check{
 			q := p.query(5, 1, "up")
 			q.Timeout = int64(5 * time.Second)
 			messages := [][]byte{event(5, "e", nil), user(serfQuery, q), user(serfJoin, joinIntent{10, p.name})}
-			t.timed(func() { p.expectGossip(a, messages...) })
+			t.timed(func() { t.relyOn(newIsGossiped, func() { p.expectGossip(a, messages...) }) })
+			t.relyOn(eventIsStored, func() { a.awaitAllStored(messages[0]) })
+			p.awaitBy(queryIsAcked, "the ack of the query", isReplyTo(1))
 			p.letPass(a, time.Now().Add(beyondTimers))
 			a.awaitAllStored(messages[0])
 			// A member may clean up only when something new arrives.
@@ -85,8 +87,10 @@ var memoryChecks = []check{
 					leaves = append(leaves, user(serfLeave, leaveIntent{LTime: 10, Node: x.Node}))
 				}
 			}
-			p.pushPull(a, false, nil, entries...)
-			a.awaitStatus("x39", "alive")
+			t.prepare("40 members join", func() {
+				p.pushPull(a, false, nil, entries...)
+				a.awaitStatus("x39", "alive")
+			})
 			p.sendAll(a, leaves...)
 			p.awaitHandled(a, 5, 1)
 			p.sendAll(a, deaths...)

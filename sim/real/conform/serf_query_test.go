@@ -28,8 +28,8 @@ func (p *peer) awaitQuery(name string) (query, received) {
 // newest queued message first. Therefore only the second of two consecutive queries is certain to
 // come after them.
 func (p *peer) awaitHandled(a *agentProc, ltime uint64, id uint32) {
-	p.ask(a, p.query(ltime, id, "after"), "an ack", isAckOf)
-	p.ask(a, p.query(ltime+1, id+1, "after"), "an ack", isAckOf)
+	p.askForAck(a, p.query(ltime, id, "after"))
+	p.askForAck(a, p.query(ltime+1, id+1, "after"))
 }
 
 // neverAnswered checks that there is no ack or response to a query.
@@ -82,7 +82,7 @@ var queryChecks = []check{
 				}))
 			}
 			p.expectGossip(a, large...)
-			p.await("the ack of a large query", isReplyTo(2))
+			p.awaitBy(queryIsAcked, "the ack of a large query", isReplyTo(2))
 		}},
 	{"10.2", "no-broadcast-flag", wire, inQueries,
 		"A query with flag 2 is acked once, but not gossiped on.", func(t *trial) {
@@ -91,7 +91,7 @@ var queryChecks = []check{
 			q.Flags |= flagNoBroadcast
 			p.ask(a, q, "an ack", isAckOf)
 			p.send(a, user(serfQuery, p.query(6, 2, "loud")))
-			p.awaitQuery("loud")
+			t.relyOn(newIsGossiped, func() { p.awaitQuery("loud") })
 			p.never("no gossip of the query", serfIs(serfQuery, func(q query) bool { return q.Name == "silent" }))
 			p.send(a, user(serfQuery, q))
 			p.awaitHandled(a, 7, 3)
@@ -100,8 +100,8 @@ var queryChecks = []check{
 	{"10.2", "duplicate-queries-are-dropped", wire, inQueries,
 		"A repeated query is neither gossiped nor acked again.", func(t *trial) {
 			a, p := t.cluster()
-			p.ask(a, p.query(5, 1, "twice"), "an ack", isAckOf)
-			p.awaitQuery("twice")
+			p.askForAck(a, p.query(5, 1, "twice"))
+			t.relyOn(newIsGossiped, func() { p.awaitQuery("twice") })
 			p.expectGossipToEnd(a, "the query", user(serfQuery, p.query(5, 1, "twice")), isSerf(serfQuery))
 			acks := 0
 			for _, m := range p.since(0) {
@@ -114,7 +114,7 @@ var queryChecks = []check{
 	{"10.2", "another-id-is-another-query", wire, inQueries,
 		"Two queries with the same Lamport time and different IDs both get an ack, and neither is gossiped again when both are repeated.", func(t *trial) {
 			a, p := t.cluster()
-			p.ask(a, p.query(5, 1, "a"), "an ack", isAckOf)
+			p.askForAck(a, p.query(5, 1, "a"))
 			p.ask(a, p.query(5, 2, "b"), "an ack", isAckOf)
 			// Each copy of one query follows a copy of the other, as in a cluster.
 			both := compound(user(serfQuery, p.query(5, 1, "a")), user(serfQuery, p.query(5, 2, "b")))
@@ -123,7 +123,7 @@ var queryChecks = []check{
 	{"10.2", "too-old-queries-are-dropped", wire, inQueries,
 		"A query that is about 10,000 Lamport times behind the clock gets no ack, but one that is 512 behind does.", func(t *trial) {
 			a, p := t.cluster()
-			p.ask(a, p.query(10000, 1, "new"), "an ack", isAckOf)
+			p.askForAck(a, p.query(10000, 1, "new"))
 			p.send(a, user(serfQuery, p.query(3, 2, "ancient")))
 			p.awaitHandled(a, 10001, 3)
 			p.neverAnswered(2)
@@ -320,7 +320,7 @@ func filterChecks() []check {
 			fmt.Sprintf("A query with %s gets %s from the member n1 with the tag role=web.", c.with, either(c.matches, "an ack", "no ack")), func(t *trial) {
 				a := t.agent("-tag", "role=web")
 				p := t.peer("p1")
-				p.join(a)
+				p.joinFirst(a)
 				q := p.query(5, 1, "up")
 				q.Filters = [][]byte{c.filter}
 				p.send(a, user(serfQuery, q))
@@ -381,10 +381,10 @@ func relayTo(p *peer) relayHeader {
 
 var relayChecks = []check{
 	{"10.7", "relays-are-passed-on", wire, inRelays,
-		"The reply in each relay message is sent unchanged to its DestAddr, also one of 1,024 bytes, or several for one query.", func(t *trial) {
+		"The reply in each relay message is sent unchanged to its DestAddr, also one of 1,024 bytes, or several for one query; neither the message nor its reply is gossiped.", func(t *trial) {
 			a, p := t.cluster()
 			q := t.peer("p2")
-			q.join(a)
+			q.joinFirst(a)
 			inner := message(serfResponse, response{LTime: 9, ID: 99, From: "x", Payload: []byte("relayed")})
 			p.send(a, append(user(serfRelay, relayTo(q)), inner...))
 			m := q.await("the inner message", isSerf(serfResponse))
@@ -406,11 +406,11 @@ var relayChecks = []check{
 		"With a RelayFactor, an ack is also sent to another member, in a relay message for the query's sender.", func(t *trial) {
 			a, p := t.cluster()
 			q := t.peer("p2")
-			q.join(a)
+			q.joinFirst(a)
 			question := p.query(5, 1, "up")
 			question.RelayFactor = 2
 			p.send(a, user(serfQuery, question))
-			p.await("the direct ack", isReplyTo(1))
+			p.awaitBy(queryIsAcked, "the direct ack", isReplyTo(1))
 			var m received
 			t.eventually("a relay to one of the peers", func() (any, bool) {
 				for _, r := range slices.Concat(p.since(0), q.since(0)) {
@@ -434,14 +434,14 @@ var relayChecks = []check{
 			a, p := t.agent(), t.open(&peer{name: "p1", ip: freeAddress(), port: 61946})
 			helpers := []*peer{p, t.peer("p2"), t.peer("p3"), t.peer("p4")}
 			for _, h := range helpers {
-				t.prepare(h.name+" joins "+a.Node, func() { h.join(a) })
+				h.joinFirst(a)
 			}
 			p.addDeparted(a)
 			const queries = 10
 			for id := range uint32(queries) {
 				q := p.query(uint64(5+id), id, "_serf_conflict")
 				q.Flags, q.RelayFactor, q.Payload = 0, 2, []byte(p.name)
-				p.ask(a, q, "the direct response", isAnswerOf)
+				t.relyOn(voteIsAnswered, func() { p.ask(a, q, "the direct response", isAnswerOf) })
 			}
 			p.letRun(a, time.Second)
 			routes := map[uint32][]string{}
@@ -466,7 +466,7 @@ var relayChecks = []check{
 			a, p, other := t.relayCluster()
 			q := p.query(5, 1, "up")
 			q.RelayFactor = 5
-			p.ask(a, q, "an ack", isAckOf)
+			p.askForAck(a, q)
 			p.awaitHandled(a, 6, 2)
 			other.fence(a, 1)
 			other.never("no relay", isSerf(serfRelay))

@@ -151,8 +151,7 @@ var storedEvents = []userEvent{{LTime: 1, Name: "a", Payload: []byte("x")}, {LTi
 func (t *trial) clusterWithEvents() (*agentProc, *peer) {
 	a, p := t.cluster()
 	for _, e := range storedEvents {
-		p.send(a, user(serfUserEvent, e))
-		a.awaitStored(e.Name)
+		p.store(a, e)
 	}
 	return a, p
 }
@@ -225,8 +224,7 @@ var repairChecks = []check{
 	{"20", "digest-sums-the-members", extension, inHashes,
 		"In a Digest, members is the sum of the hashes of the alive members and of their last intents.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, user(serfJoin, joinIntent{7, p.name}))
-			a.awaitIntent(p.name, 7)
+			p.sendJoinIntent(a, p.name, 7)
 			t.equal("members", p.askDigest(a, 1, 1).members, a.memberSum())
 		}},
 	{"20", "digest-sums-the-failed", extension, inHashes,

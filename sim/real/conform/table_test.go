@@ -36,7 +36,9 @@ func (a *agentProc) tableMembers() (list []rpcMember) {
 // userState returns the decoded user state of the agent.
 func (a *agentProc) userState() serfStateFields {
 	s := a.table()
-	a.t.expect(len(s.user) > 0 && s.user[0] == serfPushPull, "a user state that is Serf message 2", s.user)
+	a.t.relyOn(stateEndsPushPull, func() {
+		a.t.expect(len(s.user) > 0 && s.user[0] == serfPushPull, "a user state that is Serf message 2", s.user)
+	})
 	return decodeAs[serfStateFields](s.user[1:])
 }
 
@@ -81,8 +83,8 @@ func (a *agentProc) awaitStored(name string) (events []slotEvent) {
 // awaitAllStored waits until the user state has the events of these messages, which must lack CC.
 func (a *agentProc) awaitAllStored(events ...[]byte) {
 	a.t.eventually(fmt.Sprintf("the user state has all %d events", len(events)), func() (any, bool) {
-		stored := map[string]bool{}
-		for _, slot := range a.userState().Events {
+		stored, slots := map[string]bool{}, a.userState().Events
+		for _, slot := range slots {
 			if slot == nil {
 				continue
 			}
@@ -94,8 +96,19 @@ func (a *agentProc) awaitAllStored(events ...[]byte) {
 		if i < 0 {
 			return nil, true
 		}
-		return plain("it lacks " + describe(typeUser, events[i][1:])), false
+		missing := decodeAs[userEvent](events[i][2:])
+		return plain(fmt.Sprintf("it lacks %s; with that time, it has %s", describe(typeUser, events[i][1:]), describeSlots(slots, missing.LTime))), false
 	})
+}
+
+// describeSlots returns the events of a user state that have a Lamport time.
+func describeSlots(slots []*eventSlot, ltime uint64) string {
+	for _, slot := range slots {
+		if slot != nil && slot.LTime == ltime {
+			return describeValues(body(slot.Events))
+		}
+	}
+	return "no event"
 }
 
 // interrupt makes the agent leave. It first waits for a probe, because HashiCorp Serf handles

@@ -33,7 +33,9 @@ type trial struct {
 	timeline timeline
 	// preparation is the step in progress, if it is not the subject of the check.
 	preparation string
-	delays      delayMeter
+	// reliedOn is the rule that the step in progress tests, if that is not the check's statement.
+	reliedOn rule
+	delays   delayMeter
 	// stalled reports that the machine has delayed the agents or the peers by stallMin.
 	stalled atomic.Bool
 	// isUndecided reports that the check has failed in too many runs with a stall.

@@ -38,12 +38,13 @@ type verdict struct {
 	subject  string // with its family and number
 	outcome  outcome
 	text     string // empty if it has passed
+	blamed   string // replaces the statement if the failure is not one of that statement
 	took     time.Duration
 }
 
 // headline returns the statement of the check, unless that would blame a rule without evidence.
 func (v verdict) headline() string {
-	return either(v.outcome == undecided, "The machine was too busy for a verdict.", v.statement)
+	return either(v.outcome == undecided, "The machine was too busy for a verdict.", cmp.Or(v.blamed, v.statement))
 }
 
 // results collects the verdicts.
@@ -55,11 +56,14 @@ var results struct {
 // judge returns the verdict for the last run of a check.
 func judge(c check, tr *trial) verdict {
 	v := verdict{check: c, fullName: tr.name}
-	statement := c.statement
-	if tr.failure != "" && tr.preparation != "" {
-		statement = "(not tested, because the preparation has failed) " + statement
+	source, reliedOnBy := c.section, ""
+	if tr.failure != "" && tr.reliedOn != (rule{}) {
+		v.blamed, source = tr.reliedOn.statement, tr.reliedOn.section
+		reliedOnBy = "check:    " + c.statement + "\n"
+	} else if tr.failure != "" && tr.preparation != "" {
+		v.blamed = "(not tested, because the preparation has failed) " + c.statement
 	}
-	rule := fmt.Sprintf("rule:     %s\nlevel:    %s\nsource:   %s\n", statement, c.level, c.section.link())
+	rule := fmt.Sprintf("rule:     %s\nlevel:    %s\nsource:   %s\n%s", v.headline(), c.level, source.link(), reliedOnBy)
 	difference, listed := differences[tr.name]
 	switch {
 	case tr.failure == "" && (!listed || difference.timing):
@@ -230,9 +234,9 @@ func writeJUnit(path string, list []verdict) error {
 			c := junitCase{Name: v.fullName, Class: suite.Name + "." + v.section.anchor(), Seconds: fmt.Sprintf("%.3f", v.took.Seconds())}
 			switch v.outcome {
 			case failed, fixed:
-				c.Failure = &junitText{v.statement, v.text}
+				c.Failure = &junitText{v.headline(), v.text}
 			case known:
-				c.Skipped = &junitText{v.statement, v.text}
+				c.Skipped = &junitText{v.headline(), v.text}
 			case undecided:
 				c.Error = &junitText{v.headline(), v.text}
 			}
