@@ -98,7 +98,7 @@ func Example_jobs() {
 	for i := range 3 {
 		a := startMember(fmt.Sprint("worker", i), map[string]string{"role": "worker"})
 		defer a.Shutdown()
-		go work(ctx, a, a.Subscribe(agent.FilterTypes(agent.QueryEvent), 64, agent.DropNewest))
+		go work(ctx, a, a.Subscribe(agent.FilterTypes(agent.QueryEvent), 16384, agent.DropNewest))
 		if _, err := a.Join(ctx, []string{scheduler.LocalAddr().String()}, false); err != nil {
 			panic(err)
 		}

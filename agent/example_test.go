@@ -33,7 +33,7 @@ func Example() {
 		fmt.Println(m.Name, m.Status, m.Tags)
 	}
 
-	events := a.Subscribe(agent.Filter{}, 64, agent.DropOldest)
+	events := a.Subscribe(agent.Filter{}, 16384, agent.DropOldest)
 	if err := a.UserEvent(ctx, "deploy", []byte("v1.2.3"), false); err != nil {
 		panic(err)
 	}
@@ -56,7 +56,7 @@ func ExampleAgent_Leave() {
 	if _, err := b.Join(ctx, []string{a.LocalAddr().String()}, false); err != nil {
 		panic(err)
 	}
-	departures := a.Subscribe(agent.FilterTypes(agent.MemberLeave, agent.MemberFailed), 16, agent.DropOldest)
+	departures := a.Subscribe(agent.FilterTypes(agent.MemberLeave, agent.MemberFailed), 16384, agent.DropOldest)
 	fmt.Println(b.Leave(ctx))
 	for e := range departures.All(ctx) {
 		fmt.Println(e.Type, e.Members)
@@ -125,7 +125,7 @@ func ExampleAgent_Query() {
 	if _, err := b.Join(ctx, []string{a.LocalAddr().String()}, false); err != nil {
 		panic(err)
 	}
-	queries := b.Subscribe(agent.FilterTypes(agent.QueryEvent), 16, agent.DropNewest)
+	queries := b.Subscribe(agent.FilterTypes(agent.QueryEvent), 16384, agent.DropNewest)
 	defer queries.Close()
 	go func() {
 		for q := range queries.All(ctx) {

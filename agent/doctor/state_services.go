@@ -21,7 +21,7 @@ const (
 
 // checkServices reports what the tags of the members, and their changes, show about services.
 func (r *run) checkServices() {
-	alive := slices.DeleteFunc(slices.Clone(r.Agent.Members()), func(m *agent.Member) bool { return m.Status != agent.StatusAlive })
+	alive := slices.DeleteFunc(r.Agent.Members(), func(m *agent.Member) bool { return m.Status != agent.StatusAlive })
 	for _, m := range alive {
 		if m.Name == r.options.Member {
 			r.checkNamedServices(m)

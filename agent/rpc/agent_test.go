@@ -9,6 +9,7 @@ import (
 	"serf/agent"
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // startAgent returns a member without a cluster.
@@ -103,3 +104,15 @@ func TestClientCallsRunningAgent(t *testing.T) {
 }
 
 func queryError(_ *Query, err error) error { return err }
+
+// The servers tell their clients about dropped events, and count them under their own names.
+func TestBackendLeavesDroppedEventsToTheServer(t *testing.T) {
+	a := startAgent(t)
+	events := ForAgent(a).Subscribe(eventbus.FilterTypes(eventbus.User), 1, eventbus.DropOldest)
+	for _, name := range []string{"a", "b"} {
+		testutil.Require(t, a.UserEvent(t.Context(), name, nil, false))
+	}
+	testutil.Eventually(t, "an event is dropped", func() bool { return events.Dropped() == 1 })
+	testutil.Require(t, a.Shutdown())
+	testutil.Want(t, "counter of the agent", a.Stats()["trouble"]["subscription_events_dropped"], "")
+}

@@ -111,7 +111,7 @@ func (a *agentProcess) runRisks() []doctor.Check {
 // joinRisks returns the risks that the agent exits or stays alone, because next has no join address
 // that works.
 func (a *agentProcess) joinRisks(next config.Config) (risks []doctor.Check) {
-	others := slices.DeleteFunc(slices.Clone(a.agent.Members()), func(m *agent.Member) bool {
+	others := slices.DeleteFunc(a.agent.Members(), func(m *agent.Member) bool {
 		return m.Status != agent.StatusAlive || m.Name == a.agent.Name()
 	})
 	start, retry := a.testJoins(next, others)
