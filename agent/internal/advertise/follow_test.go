@@ -213,3 +213,21 @@ func TestBridgeIsNotAdvisedWhileALeaseIsMissing(t *testing.T) {
 		testutil.Want(t, "warning after a join", advertiseWarning(p, &b.cfg, true, localAddrs(b)), "")
 	})
 }
+
+func TestBridgeWithAnyNameIsNeitherTakenNorAdvised(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBoot(t, startingAt("10.9.0.3", ""))
+		b.NoteState(b.current().Addr(), seed, &swim.State{}, false)
+		time.Sleep(yieldTime)
+		b.changeHost("guests")
+		b.submit(t.Context(), finding{listing: listing{addr: bridge}, input: func(d *decider, h hostState) decision {
+			return d.onListing(time.Now(), listing{addr: bridge}, h)
+		}})
+		testutil.Want(t, "address", b.current(), withPort("10.9.0.3"))
+		b.wantLines("restore the address 10.9.0.3", 1)
+
+		p := Path{advertised: b.current(), local: bridge.Addr(), peer: withPort("172.17.0.2")}
+		b.warn(t.Context(), p, reachControlsMin, func(swim.PathTest) bool { return false })
+		b.wantLines("-advertise=", 0)
+	})
+}
