@@ -71,9 +71,7 @@ func (k *keyRun) readMemberList() (map[string]map[string]string, error) {
 		byStatus[m.Status] = append(byStatus[m.Status], m.Name)
 	}
 	stats, err := k.client.Stats(k.ctx)
-	if lost := stats["serf"]["lost_names"]; lost != "" {
-		byStatus["failed"] = append(byStatus["failed"], strings.Split(lost, ", ")...)
-	}
+	byStatus["failed"] = append(byStatus["failed"], lostIn(stats)...)
 	k.missed, k.left = withNames(k.missed, byStatus["failed"]...), withNames(k.left, byStatus["left"]...)
 	return stats, err
 }

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/rpc"
+)
+
+// This file is about lost members: those that were down when the agent restarted. The member list
+// lacks them, and the agent's snapshot has only their names.
+
+// lostIn returns the names of the lost members in the stats of an agent.
+func lostIn(stats map[string]map[string]string) []string {
+	if lost := stats["serf"]["lost_names"]; lost != "" {
+		return strings.Split(lost, ", ")
+	}
+	return nil
+}
+
+// lostNames asks the agent for its lost members. After an error it returns none, because the
+// command works without them.
+func lostNames(c *cli.Context, client *rpc.Client) []string {
+	stats, _ := client.Stats(c.Context)
+	return lostIn(stats)
+}
+
+// hintAboutLost names the lost members for a command that selects by tags, and so may not concern
+// them.
+func (p *program) hintAboutLost(c *cli.Context, client *rpc.Client) {
+	if lost := lostNames(c, client); len(lost) > 0 {
+		p.hint("the agent has not reached these members since its start, and does not know their tags: " + joinNames(lost) +
+			"; if one is gone for good: serf force-leave NAME")
+	}
+}
