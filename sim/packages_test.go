@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -342,6 +343,24 @@ func largeFolders(_ *testing.T, s sources) (found []string) {
 		}
 	}
 	return found
+}
+
+// The API of HashiCorp's library is only for other programs, and must not bring that library with
+// it.
+func TestCompatPackagesStayApart(t *testing.T) {
+	for pattern, unwanted := range map[string]string{"./cmd/serf": "agent/compat", "./agent/compat/...": "hashicorp"} {
+		list := exec.Command("go", "list", "-deps", pattern)
+		list.Dir = ".."
+		out, err := list.Output()
+		testutil.Require(t, err)
+		linked := strings.Fields(string(out))
+		testutil.Want(t, pattern+" links package agent", slices.Contains(linked, "serf/agent"), true)
+		for _, path := range linked {
+			if strings.Contains(path, unwanted) {
+				t.Errorf("%s links %s", pattern, path)
+			}
+		}
+	}
 }
 
 func TestLayersImportOnlyLowerOnes(t *testing.T) {
