@@ -1,56 +1,61 @@
 """Describes the host as it is, with its key. It runs also on the hosts outside --limit."""
+from __future__ import annotations
+
 import contextlib
 import glob
 import json
 import os
+from pathlib import Path
+from typing import Iterator, NamedTuple
 
 import agent
 import host
+import state
+from data import Facts, Problem
 
 
-def main():
+class Address(NamedTuple):
+    link: str  # the name of the interface
+    ip: str
+    prefix_length: int
+
+
+def main() -> Facts | Problem:
     problem = other_setup()
     if problem:
-        return {"problem": problem}
-    state = host.state()
-    facts = {
-        "addresses": [address["local"] for _, address in addresses()],
-        "identity": host.digest(repr([os.uname().nodename, [a["local"] for _, a in addresses()]])),
-        "key": primary_key(),
-        "key_file": host.read(host.KEY).decode().strip(),
-        "known_keys": state["keys"],
-        "unfinished": state["before"] is not None,
-        "name": None,  # of the running agent
-        "view": None,
-        "alive": {},  # the IP addresses of the members, by name
-    }
+        return Problem(problem)
+    stored = state.load()
+    ips = [address.ip for address in addresses()]
+    facts = Facts(identity=host.digest(repr([os.uname().nodename, ips])), addresses=ips,
+                  key=primary_key(), key_file=host.read(host.KEY).decode().strip(),
+                  known_keys=stored.keys, unfinished=stored.before is not None)
     if agent.is_running():
         try:
             running = agent.Agent()
         except host.Stop as error:
             raise host.Stop("The agent does not respond. Stop it with sudo systemctl stop serf, "
                             f"and repeat the run. {error}") from None
-        facts.update(name=running.name, view=running.info["view"]["state"])
-        for name, member in running.alive().items():
-            facts["alive"][name] = member["addr"].rpartition(":")[0].strip("[]")
+        facts.name, facts.view = running.name, running.view
+        facts.alive = {name: member.address for name, member in running.alive().items()}
     return facts
 
 
-def primary_key():
+def primary_key() -> str | None:
     """Returns the key with which the agent would start, or None."""
     keys = host.read_json(host.KEYRING) or host.read(host.KEY).decode().split()
     return keys[0] if keys else None
 
 
-def addresses():
-    """Returns the addresses of the interfaces that are up, each after its interface's name."""
+def addresses() -> list[Address]:
+    """Returns the addresses of the interfaces that are up."""
     links = json.loads(host.run("ip", "-json", "address", "show", "up").stdout)
-    return [(link["ifname"], address) for link in links for address in link.get("addr_info", [])]
+    return [Address(link["ifname"], address["local"], address["prefixlen"])
+            for link in links for address in link.get("addr_info", [])]
 
 
-def other_setup():
+def other_setup() -> str | None:
     """Describes a set-up that is not the playbook's, whose settings a run would lose or ignore."""
-    configs = [str(path) for path in host.Path("/etc/serf").glob("*.json")]
+    configs = [str(path) for path in Path("/etc/serf").glob("*.json")]
     signs = ["/usr/local/bin/serf", "/etc/systemd/system/serf.service"]
     if host.unit("LoadState") == "masked":
         return "serf.service is masked. Unmask it, or remove the host from the inventory."
@@ -69,7 +74,7 @@ def other_setup():
     return None
 
 
-def other_agents():
+def other_agents() -> Iterator[str]:
     for process in [] if agent.is_running() else glob.glob("/proc/[0-9]*"):
         with contextlib.suppress(OSError):  # The process may have exited.
             words = host.read(process + "/cmdline").split(b"\0")

@@ -1,93 +1,131 @@
 """Requires that what worked before the change of a host works again."""
+from __future__ import annotations
+
 import re
 import time
+from typing import Callable, TypeVar
 
-import agent
 import host
+import sentences
+import state
+import systemd
+import units
+from agent import Agent, Finding
+from data import Inventory, Orders
 from host import Stop
+from state import Before
 
 TIMEOUT_SECONDS = 90  # three attempts of retry_join
 RELIST_SECONDS = 15  # until the load balancers list a server again
+RELOAD_SECONDS = 25  # until a new serf render has waited twice for the load balancer's processes
+
+Result = TypeVar("Result")
 
 
-def observe(running):
+def observe(running: Agent | None, listed_units: list[str]) -> Before:
     """Returns what works before a change. running is None if there is no agent."""
+    active = [name for name in listed_units if systemd.status(name).is_running]
     if not running:
-        return {"joined": False, "serving": [], "faults": None, "lost_lists": 0}
+        return Before(units=active)
     findings = running.findings()
-    return {"joined": len(running.alive()) > 1, "serving": sorted(running.serving()),
-            "faults": [f["id"] for f in faults(findings)], "lost_lists": lost_lists(findings)}
+    return Before(joined=len(running.alive()) > 1, serving=sorted(running.serving()), units=active,
+                  faults=[f.id for f in faults(findings)], lost_lists=lost_lists(findings))
 
 
-def lost_lists(findings):
+def lost_lists(findings: list[Finding]) -> int:
     """Returns the number of serf-render@ units that do not report to the agent.
 
     A restarted agent knows nothing of a serf render that its new token or address locks out, so the
     only sign is that a finding is missing.
     """
-    units = host.run("systemctl", "list-units", "--state=active,activating", "serf-render@*").stdout
-    reports = [f for f in findings if re.search("^serf render keeps|has been stale", f["text"])]
-    return max(0, units.count("serf-render@") - len(reports))
+    active = host.run("systemctl", "list-units", "--state=active,activating", "serf-render@*")
+    reports = [f for f in findings if f.text.startswith(sentences.LIST_IS_CURRENT) or is_stale(f)]
+    return max(0, active.stdout.count("serf-render@") - len(reports))
 
 
-def faults(findings):
-    return [f for f in findings if f["result"] == "fail" or "has been stale" in f["text"]]
+def is_stale(finding: Finding) -> bool:
+    return finding.id == "render" and sentences.LIST_IS_STALE in finding.text
 
 
-def describe(finding):
-    return f"{finding['id']}: {finding['text']} (remedy: {finding.get('remedy', 'none')})"
+def faults(findings: list[Finding]) -> list[Finding]:
+    return [f for f in findings if f.result == "fail" or is_stale(f)]
 
 
-def eventually(test):
+def is_rejected_list(finding: Finding, arguments: str) -> bool:
+    """Reports whether the serf render with these arguments cannot write or load its file.
+
+    A list that waits for the first server of a new site is stale too, but not rejected.
+    """
+    file, _, rest = finding.text.partition(sentences.LIST_IS_STALE)
+    cause = rest.partition(": ")[2]
+    has_failed = cause.startswith((sentences.RELOAD_FAILS, sentences.WRITE_FAILS))
+    return is_stale(finding) and has_failed and file in arguments
+
+
+def eventually(test: Callable[[Agent], Result]) -> Result:
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while time.monotonic() < deadline:
         try:
-            return test(agent.Agent())
+            return test(Agent())
         except Stop:
             time.sleep(2)
-    return test(agent.Agent())
+    return test(Agent())
 
 
-def require_members(running, names):
+def require_members(running: Agent, names: list[str]) -> None:
     missing = sorted(set(names) - set(running.alive()))
     if missing:
         raise Stop(f"The hosts do not form one cluster: this agent lacks {', '.join(missing)}. "
                    "Run sudo serf doctor on the host.")
 
 
-def main(inventory, orders):
-    before = host.state()["before"] or observe(None)
+def main(inventory: Inventory, orders: Orders) -> None:
+    stored = state.load()
+    before = stored.before or Before()
+    settings = filter(None, map(units.render_settings, stored.unverified_units))
+    new_lists = b"\n".join(map(host.read, settings)).decode(errors="replace")
 
-    def works(running):
-        require_members(running, orders["peers"])
-        if before["joined"] and len(running.alive()) <= 1:
+    def works(running: Agent) -> None:
+        require_members(running, orders.peers)
+        if before.joined and len(running.alive()) <= 1:
             raise Stop("The agent has not rejoined its cluster. Run sudo serf doctor on the host.")
         tags = running.tags()
-        for service in set(before["serving"]) - running.serving():
+        for service in set(before.serving) - running.serving():
             if "port_" + service in tags and "drain_" + service not in tags:
                 raise Stop(f"The service {service} worked before the change, but its check says "
-                           f"'{running.info.get('checks', {}).get(service)}'. Correct the "
-                           "inventory, or repair or drain the service.")
+                           f"'{running.checks.get(service)}'. Correct the inventory, or repair or "
+                           "drain the service.")
+        # A new unit stops each unit that it names in Conflicts=.
+        for name in before.units:
+            if name in stored.units and not systemd.status(name).is_running:
+                raise Stop(f"{name} ran before the change, but no longer runs. See systemctl "
+                           f"status {name} on the host. Start it, or remove it from serf_units.")
 
-    def has_no_new_fault(running):
+    def has_no_new_fault(running: Agent) -> None:
+        units.require_steady(stored.unverified_units)
         works(running)
         findings = running.findings()
         for finding in faults(findings):
-            if before["faults"] is not None and finding["id"] not in before["faults"]:
-                raise Stop("Since the change, serf doctor reports " + describe(finding))
-        if lost_lists(findings) > before["lost_lists"]:
+            # A new load balancer has no earlier findings to compare with.
+            if is_rejected_list(finding, new_lists):
+                raise Stop("The load balancer does not take its new list, and may fail at its next "
+                           "start. Correct the template or the arguments. " + finding.describe())
+            if before.faults is not None and finding.id not in before.faults:
+                raise Stop("Since the change, serf doctor reports " + finding.describe())
+        if lost_lists(findings) > before.lost_lists:
             raise Stop("A serf-render@ unit no longer reaches the agent. If rpc_addr or the token "
                        "has changed, give that unit the new value, and restart it.")
 
     eventually(works)
-    if before["serving"]:
-        # A changed check takes a service down only after three failures.
-        time.sleep(max(RELIST_SECONDS, 4 * check_interval_seconds()))
+    # A changed check takes a service down only after three failures.
+    for_checks = max(RELIST_SECONDS, 4 * check_interval_seconds()) if before.serving else 0
+    time.sleep(max(for_checks, RELOAD_SECONDS if new_lists else 0))
     eventually(has_no_new_fault)
-    host.remember(before=None)
+    with state.edit() as stored:
+        stored.before, stored.unverified_units = None, []
 
 
-def check_interval_seconds():
-    units = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
+def check_interval_seconds() -> float:
+    seconds = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
     text = str(host.read_json(host.CONFIG).get("check_interval"))
-    return sum(float(n) * units[unit] for n, unit in re.findall(r"([\d.]+)(ms|s|m|h)", text))
+    return sum(float(n) * seconds[unit] for n, unit in re.findall(r"([\d.]+)(ms|s|m|h)", text))

@@ -41,6 +41,8 @@
       Ansible cannot evaluate a variable that begins with serf_:
       {{ _serf_read.get('msg', '') | regex_search("'[a-zA-Z0-9_]+' is undefined|no attribute '[a-zA-Z0-9_]+'")
          or 'possibly a name in it is undefined, or a file or the vault password is missing' }}.
+      A template of serf render needs src, or the tag !unsafe before its content.
+      Instead of default(omit), leave the field out.
   when: _serf_read is failed or _serf_read is skipped
 
 - name: Upload the package, whose program validates the settings
