@@ -3,6 +3,7 @@
 package playbook
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -11,6 +12,13 @@ const secret = "a-secret-in-a-file"
 
 // file returns the variable serf_files with one entry.
 func file(fields string) string { return "serf_files: [{" + fields + "}]" }
+
+// unit returns the variables for a.service, whose section [Service] has these lines.
+func unit(lines string) string {
+	text := "[Service]\n" + lines + "\n[Install]\nWantedBy=multi-user.target\n"
+	return "serf_units: [a.service]\n" +
+		file("dest: /etc/systemd/system/a.service, owner: root, mode: '0644', content: "+strconv.Quote(text))
+}
 
 // Each run gives two hosts a different mistake, and lb1 none.
 func TestInspectionRejectsWrongValues(t *testing.T) {
@@ -35,6 +43,12 @@ func TestInspectionRejectsWrongValues(t *testing.T) {
 		{{file("dest: /a, "+rest) + "\nserf_settings: {rpc_auth_file: /a}", "permission denied"}, {file("dest: /a, "+rest) + "\nserf_settings: {event_handlers: [/a]}", "cannot be run"}},
 		{{file("dest: " + dropIn + ".conf, " + rest), "would ignore line 1"}, {file("dest: " + dropIn + ", " + rest), "End the name with .conf"}},
 		{{"serf_settings: {event_handlers: [/usr/lib/serf/install-archive http]}", "needs /etc/serf/apps/http.conf"}},
+		{{"serf_units: [shop]", "not the whole name"}, {"serf_units: [shop.service]", "would lack shop.service"}},
+		{{"serf_units: [sshd.service]", "Write ssh.service"}, {"serf_units: [serf-render@ngnix.service]", "needs /etc/serf/render/ngnix.conf"}},
+		{{unit("ExecStart=/bin/true\nEnviroment=" + secret), "reject line 3"}, {unit("ExecStart=/usr/bin/nodde"), "needs /usr/bin/nodde"}},
+		{{unit("User=root"), "would reject a.service"}, {unit("ExecStart=/bin/true\n[Unit]\nRequires=b.service"), "requires b.service"}},
+		{{"serf_units: [systemd-reboot.service]", "cannot be enabled"}, {strings.Replace(unit("ExecStart=/bin/true"), "multi-user", "multiuser", 1), "lacks multiuser.target"}},
+		{{"serf_tags: {a: '{{ range service }}'}", "needs src"}},
 		{{"ansible_host: lb1", "lb1, web1 lead to the same host"}},
 		{{"serf_tags: {a: '{{ typo }}'}", "is undefined"}, {file("dest: '{{ other }}', " + rest), "cannot evaluate"}},
 		{{"serf_settings: {node_name: lb1}", "lb1, web1 would have the same name"}},

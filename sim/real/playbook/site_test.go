@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +25,7 @@ type site struct {
 	hosts     []string
 }
 
-// newSite starts bare hosts, and writes the guide's inventory for agents alone.
+// newSite starts bare hosts, and writes the manual's inventory for agents alone.
 func newSite(t *testing.T, hosts ...string) *site {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -34,7 +33,7 @@ func newSite(t *testing.T, hosts ...string) *site {
 	}
 	s := &site{t: t, hosts: hosts}
 	var err error
-	s.repo, err = filepath.Abs("../../..")
+	s.repo, err = filepath.Abs(root)
 	s.must(err)
 	s.dir, err = os.MkdirTemp("", "site") // t.TempDir is too long for the sockets of SSH
 	s.must(err)
@@ -57,7 +56,7 @@ func newSite(t *testing.T, hosts ...string) *site {
 	s.must(err)
 
 	s.local(`ln -s "$REPO/cmd" .; mkdir bin; cp "$REPO"/bin/serf_*_$(dpkg --print-architecture).deb bin/serf_1_amd64.deb`)
-	s.write("inventory.yml", s.block("ansible.md", "write `inventory.yml`"))
+	s.write("inventory.yml", s.block("reference/ansible.md", "write `inventory.yml`"))
 	return s
 }
 
@@ -79,13 +78,7 @@ func (s *site) step(name string, test func(s *site)) {
 // block returns the first code block after a text on a page of the manual.
 func (s *site) block(page, after string) string {
 	s.t.Helper()
-	text, err := os.ReadFile(filepath.Join(s.repo, "docs", page))
-	s.must(err)
-	match := regexp.MustCompile("(?s)" + regexp.QuoteMeta(after) + ".*?```\\w*\n(.*?)```").FindSubmatch(text)
-	if match == nil {
-		s.t.Fatalf("%s has no block after %q", page, after)
-	}
-	return string(match[1])
+	return blockAfter(s.t, page, after)
 }
 
 func (s *site) write(name, text string) {
@@ -98,9 +91,14 @@ func (s *site) write(name, text string) {
 // edit replaces a text in the inventory.
 func (s *site) edit(before, after string) {
 	s.t.Helper()
-	text := s.local("cat inventory.yml")
+	s.editFile("inventory.yml", before, after)
+}
+
+func (s *site) editFile(name, before, after string) {
+	s.t.Helper()
+	text := s.local("cat " + name)
 	s.wants(text, before)
-	s.write("inventory.yml", strings.Replace(text, before, after, 1))
+	s.write(name, strings.Replace(text, before, after, 1))
 }
 
 // command returns a shell script that runs on the controller.
@@ -151,7 +149,8 @@ func (s *site) await(host, script string) {
 
 // playbook returns the guide's command with additional flags.
 func (s *site) playbook(flags string) string {
-	return "exec " + strings.TrimSpace(s.block("ansible.md", "Build the package")) + " " + flags
+	lines := strings.Split(strings.TrimSpace(s.block("ansible.md", "### 3. Set up the hosts")), "\n")
+	return "exec " + lines[len(lines)-1] + " " + flags
 }
 
 // play runs the playbook, which must succeed.

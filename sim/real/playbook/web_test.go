@@ -12,16 +12,16 @@ import (
 
 const release = "serf release -identity=/root/ci.key -service=http "
 
-// newWebSite follows the guide's section on web servers, with the manual's nginx on lb1.
-func newWebSite(t *testing.T) *site {
-	s := newSite(t, "lb1", "web1", "web2")
+// setUpStaticSite releases static files on web1 and web2, behind the manual's nginx on lb1. The
+// inventory has no serf_units.
+func (s *site) setUpStaticSite(inventory string) {
 	s.put("web1 web2", "/etc/nginx/sites-available/default", "server { listen 80; root /srv/current; }")
 	s.on("lb1", `cd /var/www/html; touch healthz
 		for v in v1 v2; do echo $v >index.html; tar -czf $v.tar.gz index.html healthz; done`)
 	s.put("lb1", "/etc/nginx/conf.d/archives.conf", "server { listen 81; root /var/www/html; }")
 	s.on("lb1 web1 web2", "systemctl start nginx")
 	s.write("allowed_signers", s.on("lb1", "cd /root; "+s.block("deploy.md", "### 1. Create a key")))
-	s.write("inventory.yml", s.block("ansible.md", "## With web servers"))
+	s.write("inventory.yml", inventory)
 	s.edit("https://releases.example.com", "http://lb1:81")
 	s.play("")
 	s.on("lb1", release+"v1")
@@ -31,7 +31,6 @@ func newWebSite(t *testing.T) *site {
 	}
 	s.on("lb1", "systemctl enable --now serf-render@nginx; serf tags -set lists_http=upstream.conf")
 	s.await("lb1", "grep 10.0.0.4 /etc/nginx/conf.d/upstream.conf")
-	return s
 }
 
 // losesNoRequest sends requests to lb1 during an action. Each request has its own connection, so
@@ -39,7 +38,8 @@ func newWebSite(t *testing.T) *site {
 func (s *site) losesNoRequest(action func()) {
 	s.write("visiting", "")
 	output, wait := s.start(`while [ -e visiting ]; do
-		curl -sS --noproxy '*' -m 60 --rate 20/s -H 'Connection: close' 'http://lb1/?[1-40]' || true; done`)
+		curl -sS --noproxy '*' -m 60 --rate 20/s -H 'Connection: close' -H 'Host: www.example.com' \
+			'http://lb1/?[1-40]' || true; done`)
 	action()
 	s.local("rm visiting")
 	s.must(wait())
@@ -57,7 +57,8 @@ func (s *site) losesNoRequest(action func()) {
 }
 
 func TestSiteKeepsServing(t *testing.T) {
-	s := newWebSite(t)
+	s := newSite(t, "lb1", "web1", "web2")
+	s.setUpStaticSite(s.local(`cat "$REPO/sim/real/playbook/testdata/static-site.yml"`))
 	const all = "lb1 web1 web2"
 	s.step("upgrade", func(s *site) {
 		s.local("cp bin/*.deb old.deb")
