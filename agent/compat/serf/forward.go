@@ -28,6 +28,7 @@ type forwarder struct {
 // subscribe starts to queue the events of a.
 func (f *forwarder) subscribe(a *agent.Agent) {
 	f.events, f.stopped = a.Subscribe(agent.Filter{}, queuedEventsMax, agent.DropOldest), a.Done()
+	f.events.ExpectDrops() // logDrops reports them
 }
 
 // run sends events until the agent has stopped, and then those for which the channel has room.
