@@ -119,7 +119,7 @@ func parseList(text string, handlers bool) ([]string, error) {
 		start = strings.TrimSpace(start) // an IPv6 address in brackets is not an array
 		if strings.HasPrefix(start, `"`) || start == "]" {
 			var list []string
-			err := json.Unmarshal([]byte(text), &list)
+			err := unmarshalStrings(text, &list)
 			return list, prefixed("want a JSON array of strings", err)
 		}
 	}
@@ -159,11 +159,21 @@ func rejoinQuotedSettings(addrs []string) []string {
 	return addrs
 }
 
+// unmarshalStrings decodes a JSON array or object of strings. The error for another type is the
+// same with all versions of Go; since 1.27, it would say "cannot unmarshal number into .1".
+func unmarshalStrings(text string, to any) error {
+	err := json.Unmarshal([]byte(text), to)
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return &json.UnmarshalTypeError{Value: mismatch.Value, Type: mismatch.Type}
+	}
+	return err
+}
+
 // parseTags returns the tags of a JSON object or of a list of the form "key=value,key=value".
 func parseTags(text string) (map[string]string, error) {
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {
 		var tags map[string]string
-		err := json.Unmarshal([]byte(text), &tags)
+		err := unmarshalStrings(text, &tags)
 		return tags, prefixed("want a JSON object of strings", err)
 	}
 	list, err := parseList(text, false)

@@ -32,33 +32,33 @@ func withHint(text []byte, err error) error {
 // SyntaxHint returns where err, an error of encoding/json, occurred in text, and what probably has
 // to be changed there. It returns "" for errors that are not about syntax.
 func SyntaxHint(text []byte, err error) string {
-	syntax, isSyntax := errors.AsType[*json.SyntaxError](err)
-	switch {
-	case len(bytes.TrimSpace(text)) == 0 && err != nil:
+	if len(bytes.TrimSpace(text)) == 0 && err != nil {
 		return "the file is empty"
-	case errors.Is(err, io.ErrUnexpectedEOF), isSyntax && syntax.Error() == "unexpected end of JSON input":
+	}
+	_, isSyntax := errors.AsType[*json.SyntaxError](err)
+	offset, at, found := findSyntaxError(text)
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF), isSyntax && found && offset == len(text):
 		return `the file ends too early: a }, a ] or a " is missing`
-	case !isSyntax || syntax.Offset < 1 || syntax.Offset > int64(len(text)):
+	case !isSyntax || !found:
 		return ""
 	}
-	before, rest := text[:syntax.Offset-1], text[syntax.Offset-1:]
+	before, rest := text[:offset], text[offset:]
 	line, column := Position(before)
 	hint := fmt.Sprintf("line %d, column %d", line, column)
-	if cause := syntaxCause(before, rest, syntax.Error()); cause != "" {
+	if cause := syntaxCause(before, rest, at); cause != "" {
 		hint += ": " + cause
 	}
 	return hint
 }
 
-// syntaxCause returns what to change at the beginning of rest, or "" if that is unknown. message is
-// the text of the error.
-func syntaxCause(before, rest []byte, message string) string {
+// syntaxCause returns what to change at the beginning of rest, or "" if that is unknown.
+func syntaxCause(before, rest []byte, at place) string {
 	r, _ := utf8.DecodeRune(rest)
-	in := func(place string) bool { return strings.HasSuffix(message, place) }
 	switch {
-	case in("in string escape code"):
+	case at == inEscape:
 		return `write \\ for a backslash`
-	case in("in string literal"):
+	case at == inString:
 		return `a text must end in the line in which it begins; write \n for a line end and \t for a tab`
 	case bytes.HasPrefix(rest, []byte("```")):
 		return "remove the lines that begin with ```"
@@ -70,15 +70,15 @@ func syntaxCause(before, rest []byte, message string) string {
 		return "remove one of the two commas"
 	case strings.ContainsRune(`'“”„‟‘’‚«»`, r):
 		return `write " for quotation marks`
-	case !unicode.IsGraphic(r), unicode.IsSpace(r):
+	case isInvisible(r):
 		return fmt.Sprintf("remove the invisible character %U", r)
-	case r == '=' && in("after object key"):
+	case r == '=' && at == afterKey:
 		return "write : between a key and its value"
-	case (in("after object key:value pair") || in("after array element")) && continuesWord(before, r):
+	case at == afterValue && continuesWord(before, r):
 		return quotationMarks // for example 10.0.0.1, 30s or 0600
-	case in("after object key:value pair"), in("after array element"):
+	case at == afterValue:
 		return "a comma is missing before this"
-	case in("looking for beginning of object key string"):
+	case at == beforeKey:
 		return quotationMarks
 	case !bytes.ContainsAny(before, "{["):
 		return "the file is not in JSON"
@@ -91,6 +91,12 @@ func syntaxCause(before, rest []byte, message string) string {
 }
 
 const quotationMarks = `texts need quotation marks, as in "text"`
+
+// isInvisible reports whether r cannot be seen, and is not white space for JSON. The line end after
+// an incomplete word, such as "nul", is an error, but removing it would not help.
+func isInvisible(r rune) bool {
+	return (!unicode.IsGraphic(r) || unicode.IsSpace(r)) && !strings.ContainsRune(jsonSpace, r)
+}
 
 // continuesWord reports whether r belongs to the word or number at the end of before.
 func continuesWord(before []byte, r rune) bool {

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 )
@@ -30,6 +31,11 @@ func TestSyntaxHintNamesTheCause(t *testing.T) {
 		"{\"a\": \"x\ny\"}":       `line 1, column 9: a text must end in the line in which it begins; write \n for a line end and \t for a tab`,
 		"{\u00a0\"a\": 1}":        "line 1, column 2: remove the invisible character U+00A0",
 		`node_name = "a"`:         "line 1, column 2: the file is not in JSON",
+		`{"a": "C:\users"}`:       `line 1, column 12: write \\ for a backslash`,
+		`{"a": "\ü"}`:             `line 1, column 9: write \\ for a backslash`,
+		"{\"a\tb\": 1}":           `line 1, column 4: a text must end in the line in which it begins; write \n for a line end and \t for a tab`,
+		"{\"a\": nul\n}":          "line 1, column 10",
+		`{"a": tru`:               `the file ends too early: a }, a ] or a " is missing`,
 		`{"a": .5}`:               "line 1, column 7",
 		`{"a": "b`:                `the file ends too early: a }, a ] or a " is missing`,
 		" \n":                     "the file is empty",
@@ -42,5 +48,12 @@ func TestSyntaxHintNamesTheCause(t *testing.T) {
 		} else if _, got, _ := strings.Cut(err.Error(), "\nhint: "); got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", text, err, want)
 		}
+	}
+}
+
+func TestSyntaxHintUsesNeitherTextNorOffsetOfTheError(t *testing.T) {
+	const want = `line 1, column 11: write \\ for a backslash`
+	if got := SyntaxHint([]byte(`{"a": "C:\data"}`), &json.SyntaxError{Offset: 1}); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -3,9 +3,7 @@ package file
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
-	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -70,7 +68,7 @@ func DecodeJSON(content []byte) ([]byte, error) {
 		return text, nil
 	}
 	text = fromWindows1252(trimMarks(content))
-	if syntax := json.Indent(new(bytes.Buffer), text, "", ""); syntax != nil && !strings.HasSuffix(syntax.Error(), "after top-level value") {
+	if _, at, _ := findSyntaxError(text); at != afterEnd {
 		return nil, err
 	}
 	return text, nil
