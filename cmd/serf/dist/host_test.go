@@ -19,8 +19,8 @@ import (
 // testTimeout limits how long a test waits for something that takes a moment on an idle machine.
 const testTimeout = time.Minute
 
-// host is a copy of this machine with its own systemd, files, processes and network. See
-// testdata/host.
+// host is a copy of this machine, or of the system in TEST_HOST_TREE, with its own systemd, files,
+// processes and network. See testdata/host.
 type host struct {
 	t   *testing.T
 	pid string // of its systemd

@@ -79,6 +79,18 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 	}
 }
 
+func TestSudoFindsTheProgramAfterTheMoveToUsr(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	h.run(`dpkg --purge serf; cd /root; tar -x; cmd/serf/dist/stage bin/serf archive; archive/install.sh
+		echo "127.0.0.1 $(uname -n)" >>/etc/hosts # for sudo
+		echo 'Defaults secure_path=/usr/sbin:/usr/bin' >/etc/sudoers.d/path
+		echo '{"node_name": "web1"}' >/etc/serf/serf.json; systemctl enable --now serf`, packCheckout(t))
+	h.wants(h.run("! sudo serf members"), "command not found")
+	h.run("cd /root/archive\n" + testutil.ManualExample(t, "../../../docs/reference/install.md", "sudo ./install.sh uninstall"))
+	h.run("systemctl restart serf; systemctl is-enabled serf; sudo serf members | grep web1")
+}
+
 // The installed program needs neither root nor the checkout.
 func TestMakeInstallWorksInAHomeDirectory(t *testing.T) {
 	t.Parallel()

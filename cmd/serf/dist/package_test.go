@@ -12,6 +12,15 @@ import (
 	"testing"
 )
 
+// Otherwise the tests for another release of Debian could pass on copies of this machine.
+func TestHostRunsTheSelectedSystem(t *testing.T) {
+	t.Parallel()
+	want, err := os.ReadFile(os.Getenv("TEST_HOST_TREE") + "/etc/debian_version")
+	if got := newHost(t).run("cat /etc/debian_version"); err != nil || got != string(want) {
+		t.Errorf("got Debian %q, want %q (%v)", got, want, err)
+	}
+}
+
 func TestNewInstallation(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)

@@ -193,13 +193,14 @@ func TestUpgradeWithoutSystemdKeepsDebiansAgent(t *testing.T) {
 	h.run(`mkdir /run/empty; mount --bind /run/empty /run/systemd
 		echo '{"node_name": "web1", "bind": "127.0.0.1"}' >/etc/serf/serf.json; /etc/init.d/serf start`)
 	h.waitFor("serf members | grep web1")
+	debians := h.run("dpkg-query -W serf")
 	output, status := h.try(install)
 	if status == 0 {
 		t.Errorf("exit status of the upgrade: got 0, want a failure\n%s", output)
 	}
 	h.wants(output, "with systemd only")
 	h.waitFor("serf members | grep web1")
-	h.run("dpkg-query -W serf | grep 0.9.4")
+	h.wants(h.run("dpkg-query -W serf"), debians)
 }
 
 // Everything that Debian's package installed goes, too.
