@@ -79,9 +79,7 @@ func newBalancer(t *testing.T, p program) *balancer {
 	_, err := exec.LookPath(strings.Fields(p.command)[0])
 	testutil.SkipIfHostLacks(t, err)
 	b := &balancer{site: newSite(t), program: p}
-	dir, err := os.MkdirTemp("", "lb") // the path of a socket must be short
-	testutil.Require(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := testutil.ShortTempDir(t)
 	b.options.Out = dir + "/out"
 	b.network, b.address = "unix", b.path("socket")
 	if p.template == nginxTemplate {

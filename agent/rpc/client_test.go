@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 	"serf/swim/msgpack"
 )
 
@@ -225,7 +226,8 @@ func TestManyCallsDoNotBlockTheReader(t *testing.T) {
 		backend.publish(eventbus.Event{Type: eventbus.User, Name: name, Payload: bytes.Clone(payload)})
 		return nil
 	}
-	addr := "unix://" + filepath.Join(t.TempDir(), "s") // Unix sockets have small buffers
+	// Unix sockets have small buffers.
+	addr := "unix://" + filepath.Join(testutil.ShortTempDir(t), "s")
 	ln, err := Listen(ListenOptions{Addr: addr})
 	if err != nil {
 		t.Fatal(err)

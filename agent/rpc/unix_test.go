@@ -9,17 +9,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // socketPath returns a path in a new directory that is short enough for a socket.
 func socketPath(t testing.TB) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "rpc")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return filepath.Join(dir, "s")
+	return filepath.Join(testutil.ShortTempDir(t), "s")
 }
 
 // startUnix serves backend at a Unix socket until the test ends.

@@ -126,12 +126,7 @@ func TestMonitorExitsWithItsAgent(t *testing.T) {
 
 func TestMonitorReconnectsWithoutRepeatingLines(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
-	dir, err := os.MkdirTemp("", "m") // short enough for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
-	addr := "unix://" + dir + "/s"
+	addr := "unix://" + testutil.ShortTempDir(t) + "/s"
 	first := startAgent(program{}, "n1", "-rpc-addr="+addr)
 	defer first.stop()
 	first.awaitOutput(t, banner)

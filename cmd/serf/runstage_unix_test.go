@@ -64,7 +64,7 @@ func init() {
 }
 
 func newStage(t *testing.T, purpose advice.Purpose) *stage {
-	s := &stage{T: t, dir: t.TempDir(), purpose: purpose, agents: make(map[string]stageAgent)}
+	s := &stage{T: t, dir: testutil.ShortTempDir(t), purpose: purpose, agents: make(map[string]stageAgent)}
 	// See startReleaseServer.
 	t.Cleanup(func() {
 		testutil.Eventually(t, "the directory is removed", func() bool { return os.RemoveAll(s.dir) == nil })

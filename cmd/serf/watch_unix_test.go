@@ -26,15 +26,8 @@ func newTerminal(t *testing.T, width, height int, env ...string) *terminal {
 	t.Helper()
 	_, err := exec.LookPath("tmux")
 	testutil.SkipIfHostLacks(t, err)
-	dir, err := os.MkdirTemp("", "tmux") // t.TempDir can be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &terminal{t, filepath.Join(dir, "socket")}
-	t.Cleanup(func() {
-		w.tmux("kill-server")
-		_ = os.RemoveAll(dir)
-	})
+	w := &terminal{t, filepath.Join(testutil.ShortTempDir(t), "socket")}
+	t.Cleanup(func() { w.tmux("kill-server") })
 	args := []string{"new-session", "-d", "-x", fmt.Sprint(width), "-y", fmt.Sprint(height), "env", "PS1=shell$ ", "LC_ALL=C.UTF-8"}
 	w.tmux(append(append(args, env...), "bash", "--norc", "--noprofile")...)
 	w.shows(`^shell\$`)

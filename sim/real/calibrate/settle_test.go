@@ -17,13 +17,16 @@ import (
 	"time"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const socketFlag = "-http-addr=unix://"
 
 // metricsFlag returns the flag that an agent needs for these waits. Only the metrics show the
 // queue of member updates, and a Unix socket is reachable from any network namespace.
-func metricsFlag(t *testing.T) string { return socketFlag + filepath.Join(t.TempDir(), "http") }
+func metricsFlag(t *testing.T) string {
+	return socketFlag + filepath.Join(testutil.ShortTempDir(t), "http")
+}
 
 var (
 	queueLength = regexp.MustCompile(`(?m)^serf_broadcasts_queued\{.*\} (.+)$`)

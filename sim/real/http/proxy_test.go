@@ -79,7 +79,7 @@ func statusOf(t *testing.T, args ...string) string {
 func TestClientsOfProxiesAreNotLocal(t *testing.T) {
 	t.Parallel()
 	network := process.LoopbackSubnet(t)
-	socket := filepath.Join(t.TempDir(), "http.sock")
+	socket := filepath.Join(testutil.ShortTempDir(t), "http.sock")
 	startAgent(t, "one", network+".1")
 	startAgent(t, "two", network+".2", "-http-addr=unix://"+socket)
 	if got := statusOf(t, "--unix-socket", socket, "-d", "v1", "http://localhost/v1/events/x"); got != "204" {

@@ -19,6 +19,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const (
@@ -43,7 +44,7 @@ func TestBrokenRPCClientsDoNotAffectOthers(t *testing.T) {
 			t.Parallel()
 			a := newAgent(t, ours, "n1")
 			if kind == "unix" {
-				a.RPC = "unix://" + filepath.Join(t.TempDir(), "s")
+				a.RPC = "unix://" + filepath.Join(testutil.ShortTempDir(t), "s")
 				a.Args = append(a.Args, "-rpc-addr="+a.RPC) // the last one counts
 			}
 			a.MustStart(t)

@@ -92,7 +92,7 @@ func TestProcessOneReapsTheDaemonsOfReloads(t *testing.T) {
 
 func TestMetricNamesAServiceWithoutServers(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := testutil.ShortTempDir(t)
 	socket, out := filepath.Join(dir, "http"), filepath.Join(dir, "out")
 	a := process.NewCluster(t).Start(1, process.Ours, portTag, "-http-addr=unix://"+socket)[0]
 	r := startRenderer(t, a.RPC, dir, "none")
@@ -119,7 +119,7 @@ func TestMetricNamesAServiceWithoutServers(t *testing.T) {
 
 func TestAgentShowsAStuckList(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := testutil.ShortTempDir(t)
 	socket, out, mended := filepath.Join(dir, "http"), filepath.Join(dir, "out"), filepath.Join(dir, "mended")
 	a := process.NewCluster(t).Start(1, process.Ours, portTag, "-http-addr=unix://"+socket)[0]
 	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }

@@ -37,7 +37,7 @@ func awaitMessage(t *testing.T, manager *net.UnixConn, expr string) {
 // runManaged runs the agent n1 under a service manager. The agent calls onReady after READY=1, and
 // continues when that returns.
 func runManaged(t *testing.T, signals chan os.Signal, onReady func(*agent.Agent)) *net.UnixConn {
-	dir := t.TempDir()
+	dir := testutil.ShortTempDir(t)
 	socket, path := filepath.Join(dir, "notify"), filepath.Join(dir, "agent.json")
 	manager := listenManager(t, socket)
 	testutil.WriteFile(t, path, `{"node_name": "n1", "bind": "127.0.0.1:0", "rpc_addr": "127.0.0.1:0"}`)
