@@ -94,3 +94,24 @@ func BenchmarkCrashKnownToAll(b *testing.B) {
 		b.ReportMetric(virtual.Seconds()/float64(b.N), "virtual-s")
 	})
 }
+
+// BenchmarkAgreementAfterACrash measures a run that starts a cluster, crashes a member, and tests
+// for agreement every 100 ms. It reports how many times more that costs with ten times the members.
+func BenchmarkAgreementAfterACrash(b *testing.B) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	cost := func(members int) time.Duration {
+		start := ProcessorTime()
+		w := large(b, members)
+		w.Crash(1)
+		if !w.RunUntil(time.Minute, 100*time.Millisecond, func() bool { return w.Converged() == nil }) {
+			b.Fatal(w.Converged())
+		}
+		w.Run(22*time.Second - w.Now())
+		return ProcessorTime() - start
+	}
+	var small, tenfold time.Duration
+	for b.Loop() {
+		small, tenfold = small+cost(1000), tenfold+cost(10000)
+	}
+	b.ReportMetric(tenfold.Seconds()/small.Seconds(), "x-cost")
+}

@@ -84,3 +84,19 @@ func TestPopulationSpreadsItsPushPulls(t *testing.T) {
 		t.Errorf("%d push/pulls in two minutes, want 200", n)
 	}
 }
+
+// With a list for each member, the test for agreement would take a time and memory that grow with
+// the square of the cluster size.
+func TestMembersThatAgreeShareOneList(t *testing.T) {
+	w := newWorld(t, Options{Seed: 1, Hosts: 40, Network: lan, Direct: true, Shared: true})
+	testutil.Require(t, w.Populate())
+	w.Crash(3)
+	testutil.Require(t, w.SetTags(5, map[string]string{"role": "db"}))
+	testutil.Require(t, w.Leave(7))
+	agree(t, w, "after a crash, a change of tags and a leave", time.Minute)
+	lists := make(map[any]bool)
+	for _, i := range w.Others([]int{3, 7}) {
+		lists[&w.View(i).Members[0]] = true
+	}
+	testutil.Want(t, "different lists", len(lists), 1)
+}

@@ -7,6 +7,7 @@ import (
 
 	"serf/eventbus"
 	"serf/swim"
+	"serf/swim/paged"
 )
 
 func TestChangeOfASharedMemberPanics(t *testing.T) {
@@ -17,14 +18,14 @@ func TestChangeOfASharedMemberPanics(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, m := NewShared(), &eventbus.Member{Name: "a", Status: eventbus.StatusAlive, Tags: map[string]string{"role": "web"}}
 			s.addMember(new(swim.Info), m)
-			s.shareMembers([]*eventbus.Member{m})
+			s.findList(new(paged.Table[record]))
 			change(m)
 			defer func() {
 				if recover() == nil {
 					t.Error("no panic")
 				}
 			}()
-			s.shareMembers([]*eventbus.Member{m})
+			s.findList(new(paged.Table[record]))
 		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"serf/sim/testutil"
 	"serf/sim/testutil/membertest"
 	"serf/swim"
+	"serf/swim/paged"
 )
 
 func TestSharedMembersAreBounded(t *testing.T) {
@@ -117,4 +119,50 @@ func TestEqualStatusesConfirmAnInferredTime(t *testing.T) {
 		relay, _ := m.table.OnJoinIntent(0, 15, "x")
 		testutil.Want(t, fmt.Sprint("the join intent is news, shared ", s != nil), relay, false)
 	}
+}
+
+// populatedFixtures returns the tables of the first members of a population that fills three pages.
+func populatedFixtures(tables int) (list []*fixture) {
+	var members []swim.Info
+	for i := range 3 * paged.PageLen {
+		members = append(members, swim.Info{Name: fmt.Sprintf("n%02d", i)})
+	}
+	s := NewShared()
+	s.Populate(members)
+	_, population := s.Detector()
+	for _, local := range population.Members()[:tables] {
+		m := newSharedFixture(local.Info.Name, s)
+		m.table.OnJoin(0, local.Info)
+		m.table.Populate()
+		list = append(list, m)
+	}
+	return list
+}
+
+func TestEqualTablesShareAListAfterDifferentHistories(t *testing.T) {
+	tables := populatedFixtures(3)
+	a, b, other := &tables[0].table, &tables[1].table, &tables[2].table
+	a.OnDeparture(1, "n40", false, nil)
+	before := a.List()
+	a.OnDeparture(1, "n90", true, nil)
+	b.OnLeaveIntent(1, 5, "n90", false)
+	b.OnDeparture(1, "n90", false, nil)
+	b.OnDeparture(1, "n40", false, nil)
+	other.OnDeparture(1, "n41", false, nil)
+	other.OnDeparture(1, "n90", true, nil)
+	testutil.Want(t, "equal tables have one list", &a.List()[0] == &b.List()[0], true)
+	testutil.Want(t, "n90 in the earlier list", before[90].Status, eventbus.StatusAlive)
+	for _, m := range tables {
+		testutil.WantList(t, "list of "+m.table.local, m.table.List(), slices.Collect(m.table.All)...)
+	}
+}
+
+func TestNameOfThePopulationOutlastsItsRemoval(t *testing.T) {
+	tables := populatedFixtures(3)
+	for _, m := range tables[:2] {
+		m.table.OnDeparture(1, "n40", false, nil)
+		m.table.reap(2 + int64(testConfig.ReconnectTimeout))
+		testutil.Want(t, "n40 is known after the reap", m.table.Member("n40") != nil, false)
+	}
+	testutil.Want(t, "n40 is known in the other table", tables[2].table.Member("n40") != nil, true)
 }

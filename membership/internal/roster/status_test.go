@@ -113,3 +113,17 @@ func TestOnlyTheAddressOfAFailedMemberCanBeReassigned(t *testing.T) {
 		t.Error("want only the address of the member to be reassigned")
 	}
 }
+
+// A departure at the time 0 is the zero value, which Table.departures does not store.
+func TestReapFindsAnOldDepartureBesidesARecentOne(t *testing.T) {
+	cfg := testConfig
+	cfg.ReconnectTimeout = 10
+	m := newFixtureOf("self", cfg)
+	m.join("self", "old", "recent", "leaving")
+	m.table.OnDeparture(0, "old", false, nil)
+	m.table.OnDeparture(15, "recent", false, nil)
+	m.table.OnLeaveIntent(15, 5, "leaving", false)
+	m.table.reap(20)
+	testutil.Want(t, "old is known", m.table.Member("old") != nil, false)
+	testutil.Want(t, "members", m.table.Len(), 3)
+}

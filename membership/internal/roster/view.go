@@ -52,24 +52,35 @@ func (t *Table) All(yield func(*eventbus.Member) bool) {
 
 // List returns all members sorted by name. The slice is immutable.
 func (t *Table) List() []*eventbus.Member {
-	switch {
-	case t.listed == nil:
-		t.listed = make([]*eventbus.Member, 0, t.count)
-		for r := range t.each {
-			t.listed = append(t.listed, r.member)
-		}
-		t.listed = t.shared.shareMembers(t.listed)
-	case len(t.listedStale) > 0:
-		t.listed = slices.Clone(t.listed)
-		byName := func(m *eventbus.Member, name string) int { return cmp.Compare(m.Name, name) }
-		for _, id := range t.listedStale {
-			m := t.at(id).member
-			i, _ := slices.BinarySearchFunc(t.listed, m.Name, byName)
-			t.listed[i] = m
-		}
+	if t.listed != nil && len(t.listedStale) == 0 {
+		return t.listed
 	}
-	t.listedStale = t.listedStale[:0]
-	return t.listed
+	list := t.shared.findList(&t.records)
+	if list == nil {
+		list = t.newList()
+		t.shared.addList(&t.records, list)
+	}
+	t.listed, t.listedStale = list, t.listedStale[:0]
+	return list
+}
+
+// newList returns a new slice with all members, if possible a corrected copy of the last one.
+func (t *Table) newList() []*eventbus.Member {
+	if t.listed == nil {
+		list := make([]*eventbus.Member, 0, t.count)
+		for r := range t.each {
+			list = append(list, r.member)
+		}
+		return list
+	}
+	list := slices.Clone(t.listed)
+	byName := func(m *eventbus.Member, name string) int { return cmp.Compare(m.Name, name) }
+	for _, id := range t.listedStale {
+		m := t.at(id).member
+		i, _ := slices.BinarySearchFunc(list, m.Name, byName)
+		list[i] = m
+	}
+	return list
 }
 
 // Len returns the number of members in all statuses.

@@ -19,15 +19,36 @@ func Converged(c Cluster) error {
 		hosts[i] = c.Host(i)
 	}
 	gone := make([]eventbus.Status, len(hosts)) // of hosts that are down
-	for i, viewer := range hosts {
+	compared := make(map[listID]bool)
+	for i := range hosts {
+		viewer := &hosts[i]
 		if !viewer.stays() {
 			continue
 		}
-		if err := agrees(viewer.Name, c.Members(i), hosts, gone); err != nil {
+		// In a large cluster, equal tables share one list, which needs only one comparison.
+		members := c.Members(i)
+		if compared[idOf(members)] {
+			continue
+		}
+		compared[idOf(members)] = true
+		if err := agrees(viewer.Name, members, hosts, gone); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// listID identifies a list of members by its memory. Lists never change.
+type listID struct {
+	first **eventbus.Member
+	len   int
+}
+
+func idOf(members []*eventbus.Member) listID {
+	if len(members) == 0 {
+		return listID{}
+	}
+	return listID{&members[0], len(members)}
 }
 
 func agrees(viewer string, members []*eventbus.Member, hosts []Host, gone []eventbus.Status) error {

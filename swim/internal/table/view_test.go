@@ -64,3 +64,19 @@ func TestWalkFindsOnlyEqualAliveMembers(t *testing.T) {
 		testutil.Want(t, m.Info.Name, w.Unchanged(&m), i == 2)
 	}
 }
+
+func TestIdentityOfAPopulationOutlastsItsRemoval(t *testing.T) {
+	names := NewInterner(true)
+	population := names.NewPopulation([]Info{*info(0), *info(1), *info(2), *info(3)})
+	var tables []Editor
+	for _, local := range []*Info{info(0), info(1), info(2)} {
+		table := New(names, *local)
+		table.AddPopulation(population)
+		tables = append(tables, table)
+	}
+	member, _ := tables[0].Find("m3")
+	tables[0].Remove(member)
+	tables[1].Remove(member)
+	_, known := tables[2].Lookup("m3")
+	testutil.Want(t, "known in the third table", known, true)
+}
