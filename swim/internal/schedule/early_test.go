@@ -132,3 +132,13 @@ func TestMemberThatWasAloneAgainRepeatsItsInitialSync(t *testing.T) {
 		p.Wait(time.Minute)
 	}
 }
+
+func TestOnTimeHasNoInitialSyncAndNoEarlyPushPulls(t *testing.T) {
+	p := parttest.New(100, func(c *parttest.Config) { c.Schedule.OnTime = true })
+	p.Schedule.BeforeMerge(0)
+	testutil.Want(t, "quiet", p.Schedule.IsQuiet(0, 100), false)
+	testutil.Want(t, "requested by a merge", p.Schedule.AfterMerge(0, 99, nil), false)
+	testutil.Want(t, "requested by an unknown sender", p.Schedule.NoteUnknownSender(0), false)
+	p.Schedule.Request(3)
+	testutil.WantList(t, "early push/pulls", earlyPushPulls(p))
+}
