@@ -123,11 +123,13 @@ func (p *program) app() *cli.App {
 	return app
 }
 
-// noteIgnored tells a user at a terminal which parts of the command line have no effect.
+// listSeparators has the flags that take a list, with what separates its entries.
+var listSeparators = map[string]string{"set": "commas", "compare": "commas", "faults": "semicolons"}
+
+// noteIgnored tells the user which parts of the command line have no effect. A script may repeat a
+// flag to override a default, so it gets a note only for lists, where a repetition looks as if it
+// added entries.
 func (p *program) noteIgnored(c *cli.Context) error {
-	if !p.progress.terminal {
-		return nil
-	}
 	given := make(map[string]int)
 	for _, arg := range p.args {
 		if rest, isFlag := strings.CutPrefix(arg, "-"); isFlag {
@@ -136,11 +138,17 @@ func (p *program) noteIgnored(c *cli.Context) error {
 		}
 	}
 	for _, f := range c.Command.Flags {
-		if name := f.Names()[0]; given[name] > 1 {
+		name := f.Names()[0]
+		if given[name] < 2 {
+			continue
+		}
+		if separator, isList := listSeparators[name]; isList {
+			p.note("-%s is repeated, so its earlier value is ignored; pass it once, with %s between the entries", name, separator)
+		} else if p.progress.terminal {
 			p.note("-%s is repeated, so its earlier value is ignored; pass it once", name)
 		}
 	}
-	if c.Command.Name == "list" && c.Args().Present() {
+	if p.progress.terminal && c.Command.Name == "list" && c.Args().Present() {
 		p.note("list takes no arguments, and ignores them")
 	}
 	return nil
