@@ -77,7 +77,7 @@ func TestOutAlsoWritesAPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"<!doctype html>", "Convergence", "Bandwidth", "False positives", "Members over time", "From a crash until"} {
+	for _, want := range []string{"<!doctype html>", "Convergence", "Bandwidth", "Running members reported as failed", "Members over time", "From a crash until"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is missing", want)
 		}
@@ -111,6 +111,19 @@ func TestIgnoredArgumentsAreNotedOnATerminal(t *testing.T) {
 			if err != nil || strings.Contains(errs.String(), want) != terminal {
 				t.Errorf("%s, on a terminal %v: error %v, printed %q", line, terminal, err, &errs)
 			}
+		}
+	}
+}
+
+func TestRepeatedListIsNotedOutsideATerminal(t *testing.T) {
+	for line, want := range map[string]string{
+		"run -nodes 3 -for 1s -set tolerated_pause=20s -set probe_timeout=250ms idle": "-set is repeated, so its earlier value is ignored; pass it once, with commas between",
+		"run -nodes 3 -for 1s -faults late --faults=slow idle":                        "-faults is repeated, so its earlier value is ignored; pass it once, with semicolons between",
+		"run -nodes 3 -for 1s -compare loss=1% -compare latency=2ms idle":             "-compare is repeated, so its earlier value is ignored; pass it once, with commas between",
+	} {
+		status, out, errs := call(t, t.Context(), strings.Fields(line)...)
+		if status != 0 || !strings.Contains(strings.Join(strings.Fields(errs), " "), "note: "+want) || strings.Contains(out, "note:") {
+			t.Errorf("%s: status %d, printed %q and the errors %q", line, status, out, errs)
 		}
 	}
 }

@@ -101,3 +101,10 @@ func TestAgreementWaitsForAnUnnoticedFault(t *testing.T) {
 		}
 	}
 }
+
+func TestLongestFailureIsNotTheSumOfRepeatedOnes(t *testing.T) {
+	r := runWithOptions(t, faultsScenario, "nodes", "10", "for", "4m", "faults", "partition for=20s every=1m same")
+	if s := figureByKey(r, "failed_longest").Value; s < 10 || s > 25 {
+		t.Errorf("the longest failure lasts %v s, want about as long as one partition of 20 s", s)
+	}
+}

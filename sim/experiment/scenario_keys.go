@@ -48,7 +48,7 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 	}
 	r.Hash = w.Hash()
 	r.Figures = []Figure{
-		took.Figure("until a key is installed, used and the old one removed everywhere", "s").
+		took.SlowestFigure("until a key is installed, used and the old one removed everywhere", "s").
 			As("rotation", "until a key is installed and used, and the old one removed, on all members"),
 		took.NineInTen("of nine in ten", "s").As("rotation_p90", "the same for 90 % of rotations"),
 		Figure{Name: "keys replaced", Value: float64(rotation.Finished)}.As("rotations", "key rotations"),

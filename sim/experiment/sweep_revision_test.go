@@ -30,22 +30,39 @@ func resumedNotes(t *testing.T, text, old, other string) (overview, first string
 
 func TestResumedSweepWarnsOnlyOfResultsThatWereMeasuredDifferently(t *testing.T) {
 	for options, want := range map[string]bool{
-		`"scenario": "event", "event-rate": 1`:       true,
-		`"scenario": "idle", "event-rate": 1`:        true,
-		`"scenario": "crash", "faults": "late"`:      true,
-		`"scenario": "event"`:                        false,
-		`"scenario": "form", "event-rate": 1`:        false,
-		`"scenario": "faults", "faults": "late"`:     false,
-		`"scenario": "tags", "faults": "late at=1s"`: false,
+		`"scenario": "event", "event-rate": 1`:            true,
+		`"scenario": "idle", "event-rate": 1`:             true,
+		`"scenario": "crash", "faults": "late"`:           true,
+		`"scenario": "form", "hashicorp": "50%"`:          true,
+		`"scenario": "faults", "faults": "late every=1s"`: true,
+		`"scenario": "event"`:                             false,
+		`"scenario": "form", "event-rate": 1`:             false,
+		`"scenario": "faults", "faults": "late"`:          false,
+		`"scenario": "tags", "faults": "late at=1s"`:      false,
 	} {
 		text := `{"seeds": "1..2", "nodes": 3, "for": "2s", ` + options + `}`
-		overview, first := resumedNotes(t, text, `,"revision":1`, "")
+		overview, first := resumedNotes(t, text, `"revision":`, `"revision":10`)
 		if strings.Contains(overview, "1 of 2 points come from a version") != want || strings.Contains(first, "1 of 2 seeds come from a version") != want {
 			t.Errorf("%s: notes %q and %q, want a warning: %t", options, overview, first, want)
 		}
 		if overview, first := resumedNotes(t, text, "", ""); strings.Contains(overview+first, "version") {
 			t.Errorf("%s: notes %q and %q for results of this version", options, overview, first)
 		}
+	}
+}
+
+func TestHeadingOfASweepNamesItsFixedParameters(t *testing.T) {
+	const text = `{"scenario": "idle", "nodes": 3, "for": "2s", "loss": ["0%", "5%"], "faults": "late", "probe_timeout": "250ms", "seeds": "1..2"}`
+	overview, _, err := Summarize(bytes.NewReader(runSweep(t, text)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "2 combinations, seeds 1..2; in all of them: nodes 3, profile lan, latency 1ms, for 2s, faults late, probe_timeout 250ms"
+	if overview.Setting != want {
+		t.Errorf("got %q, want %q", overview.Setting, want)
+	}
+	if origin := Charts(overview)[0].Origin; !slices.Contains(origin, want) {
+		t.Errorf("the files of charts begin with %q", origin)
 	}
 }
 

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"serf/sim/experiment/internal/report"
@@ -11,8 +12,7 @@ import (
 	"serf/sim/chart"
 )
 
-// These limits bound the memory and the size of the charts, independent of the cluster size and
-// duration.
+// These limits bound the size of the charts, independent of the cluster size and duration.
 const (
 	observationsMax = 240 // observations; when there are as many, every second one is deleted
 	viewersMax      = 64  // hosts whose member tables are compared
@@ -32,7 +32,7 @@ type timeline struct {
 	begin        time.Duration
 	step         time.Duration
 	viewers      []int
-	rows         []int
+	struck       []bool // by initial host: a fault has affected it, or it went down
 	observations []observation
 	over         bool
 }
@@ -41,9 +41,9 @@ type timeline struct {
 type observation struct {
 	at     time.Duration
 	counts sim.Counts
-	up     int     // number of running hosts
-	agreed float64 // share of correct entries in the member tables of the viewers
-	rows   []hostState
+	up     int         // number of running hosts
+	agreed float64     // share of correct entries in the member tables of the viewers
+	hosts  []hostState // of all initial hosts, because it is not known yet which get a row
 }
 
 // hostState is the observed state of one host.
@@ -57,7 +57,7 @@ func (p *Params) watch(w *sim.World) *timeline {
 	if !p.Charts {
 		return nil
 	}
-	t := &timeline{world: w, params: p, begin: w.Now(), step: intervalFirst, viewers: spread(w.Hosts(), viewersMax), rows: spread(w.Hosts(), rowsMax)}
+	t := &timeline{world: w, params: p, begin: w.Now(), step: intervalFirst, viewers: spread(w.Hosts(), viewersMax), struck: make([]bool, w.Hosts())}
 	t.again()
 	return t
 }
@@ -101,12 +101,14 @@ func (t *timeline) observe() {
 		}
 	}
 	l.agreed = float64(right) / float64(max(1, entries))
-	for _, i := range t.rows {
+	l.hosts = make([]hostState, len(t.struck))
+	for i := range l.hosts {
 		others, count := len(viewers), alive[i]
 		if viewers[i] { // a host's view of itself does not count
 			others, count = others-1, count-1
 		}
-		l.rows = append(l.rows, hostState{aliveLevel(count, others), !w.Up(i) || t.params.schedule.faulty(i)})
+		l.hosts[i] = hostState{aliveLevel(count, others), !w.Up(i) || t.params.schedule.faulty(i)}
+		t.struck[i] = t.struck[i] || t.params.schedule.affected(i) || (w.Started(i) && !w.Up(i))
 	}
 	t.keep(l)
 }
@@ -212,25 +214,47 @@ func (t *timeline) falsePositives() chart.Chart {
 	for _, l := range t.observations {
 		s.Points = append(s.Points, chart.Point{X: l.at.Seconds(), Y: float64(l.counts.Accused - t.observations[0].counts.Accused)})
 	}
-	return chart.Chart{Key: "false_positives", Title: "False positives", X: report.TimeAxis, Y: chart.Axis{Label: "reports of running members as failed"}, Steps: true,
-		Series: []chart.Series{s}, Note: "Includes members that run but cannot be reached."}
+	return chart.Chart{Key: "false_positives", Title: "Running members reported as failed", X: report.TimeAxis, Y: chart.Axis{Label: "reports of running members as failed"}, Steps: true,
+		Series: []chart.Series{s}, Note: "Counts one report for each member that makes it. Includes members that a fault affects, such as those that run but cannot be reached."}
+}
+
+// rows returns the hosts that get a row, in ascending order. Those that a fault has struck are
+// chosen first: evenly spaced rows would show one of ten such hosts among 1,000.
+func (t *timeline) rows() (rows []int) {
+	for _, wanted := range []bool{true, false} {
+		var hosts []int
+		for i, struck := range t.struck {
+			if struck == wanted {
+				hosts = append(hosts, i)
+			}
+		}
+		for _, k := range spread(len(hosts), rowsMax-len(rows)) {
+			rows = append(rows, hosts[k])
+		}
+	}
+	slices.Sort(rows)
+	return rows
 }
 
 func (t *timeline) bands() chart.Bands {
+	rows := t.rows()
 	d := chart.Bands{Key: "members", Title: "Members over time", X: report.TimeAxis, End: t.observations[len(t.observations)-1].at.Seconds(), Levels: aliveLevels, Mark: "down or affected by a fault",
 		Note: "One row for each member. The colour shows for how many of the other members it is alive."}
 	if hosts := t.world.Hosts(); hosts > len(t.viewers) {
-		d.Note += fmt.Sprintf(" Of %d members, %d have a row, and the lists of %d are observed.", hosts, len(t.rows), len(t.viewers))
+		d.Note += fmt.Sprintf(" Of %d members, %d have a row, and the lists of %d are observed.", hosts, len(rows), len(t.viewers))
 	}
-	for k, i := range t.rows {
+	if len(rows) < len(t.struck) && slices.Contains(t.struck, true) {
+		d.Note += " Members that were down or affected by a fault get a row first."
+	}
+	for _, i := range rows {
 		row := chart.Row{Name: t.world.Name(i)}
 		for j := range t.observations {
 			from, to := t.observations[j].at.Seconds(), d.End
 			if j+1 < len(t.observations) {
 				to = t.observations[j+1].at.Seconds()
 			}
-			row.Spans = extend(row.Spans, chart.Span{From: from, To: to, Level: int(t.observations[j].rows[k].level)})
-			if t.observations[j].rows[k].faulty {
+			row.Spans = extend(row.Spans, chart.Span{From: from, To: to, Level: int(t.observations[j].hosts[i].level)})
+			if t.observations[j].hosts[i].faulty {
 				row.Marks = extend(row.Marks, chart.Span{From: from, To: to})
 			}
 		}

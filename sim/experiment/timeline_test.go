@@ -66,3 +66,13 @@ func TestTimelineIsBounded(t *testing.T) {
 		t.Errorf("the chart ends after %v s, want 600", got)
 	}
 }
+
+func TestAffectedMembersGetRowsFirst(t *testing.T) {
+	r := runWithCharts(t, faultsScenario, "nodes", "300", "for", "2s", "faults", "late hosts=10 at=1s for=1s")
+	marked := 0
+	for _, row := range r.Bands[0].Rows {
+		marked += min(1, len(row.Marks))
+	}
+	testutil.Want(t, "rows", len(r.Bands[0].Rows), rowsMax)
+	testutil.Want(t, "rows with a fault", marked, 10)
+}

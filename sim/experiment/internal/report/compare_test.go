@@ -13,6 +13,10 @@ func TestDifferenceCombinesBothIntervals(t *testing.T) {
 		{Figure{Value: 10}, Figure{Value: 7}, Figure{Value: -3, Low: -3, High: -3}},
 		// Intervals can be asymmetric: the lower bound uses that of b and the upper one of a.
 		{Figure{Value: 0, High: 4}, Figure{Value: 3, Low: 0, High: 15}, Figure{Value: 3, Low: -2, High: 15}},
+		// The error of a GroupedRate above 0 is not known, but that of equal values is 0.
+		{Figure{Value: 0, High: 4}, Figure{Value: 30}, Figure{Value: 30}},
+		{Figure{Value: 30}, Figure{Value: 0, High: 4}, Figure{Value: -30}},
+		{Figure{Value: 0, High: 4}, Figure{Value: 30, Low: 30, High: 30}, Figure{Value: 30, Low: 26, High: 30}},
 	} {
 		if got := Difference(&c.a, &c.b); got != c.want {
 			t.Errorf("from %+v to %+v: got %+v, want %+v", c.a, c.b, got, c.want)

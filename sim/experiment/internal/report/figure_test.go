@@ -30,3 +30,12 @@ func TestZeroValuesAreWrittenToJSON(t *testing.T) {
 		t.Errorf("%v, read back as %+v", err, again)
 	}
 }
+
+func TestGroupedEventsHaveOnlyAnUpperBoundForZero(t *testing.T) {
+	if f := GroupedRate("x", 58, 29, 2, "1/day"); f.Value != 29 || f.Bounded() {
+		t.Errorf("58 seen in two days: %+v, want 29 without an interval", f)
+	}
+	if f := GroupedRate("x", 0, 29, 2, "1/day"); f.Value != 0 || f.Low != 0 || math.Abs(f.High-29*3.69/2) > 0.5 {
+		t.Errorf("none seen in two days: %+v, want up to 3.69 groups of 29", f)
+	}
+}

@@ -132,6 +132,15 @@ func (s *Sample) Figure(name, unit string) Figure {
 	return f
 }
 
+// SlowestFigure returns the mean of times that depend on the slowest members, without an interval.
+//
+// With packet loss, one event in a hundred may miss a member, which then waits a hundred times
+// longer. Most runs see no such event, and their interval would be far below the true mean. Only
+// several seeds can give one.
+func (s *Sample) SlowestFigure(name, unit string) Figure {
+	return Figure{Name: name, Value: s.Mean(), Unit: unit}
+}
+
 // distributionMax is the maximum number of values that a report keeps for one quantity.
 const distributionMax = 500
 

@@ -78,7 +78,10 @@ func planFlipflop(s Setup) *work {
 		}
 	}
 	r.Notes = append(r.Notes, "The Rapid paper (ATC'18) shows that memberlist repeatedly removes such members and adds them again. It has only curves, so there are no values to "+
-		"compare with.")
+		"compare with.",
+		"The study drops 80 % of the packets in both directions, and the paper in only one: outgoing packets according to its text, and incoming ones according to the "+
+			"caption of its figure 10. The faults one-way and deaf drop one direction"+
+			report.CommandPrefix+`serfsim run -nodes 1000 -for 200s -faults "one-way hosts=10 share=80% for=200s" faults`)
 	return &work{jobs, func() *report.Report {
 		for i, list := range found {
 			flipflopFigures(r, list, sizes[i/len(flipflopKinds)], i%len(flipflopKinds))

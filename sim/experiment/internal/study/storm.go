@@ -32,9 +32,12 @@ type storm struct {
 	Done     bool          `json:"done"`
 }
 
-// stormPublished holds the slowest bootstrap with memberlist in the Rapid paper, in seconds by
-// cluster size. The paper has no numbers for other sizes.
-var stormPublished = map[int]float64{2000: 95}
+// These are the results of memberlist in the Rapid paper, by cluster size. The paper has no numbers
+// for other sizes.
+var (
+	stormPublished      = map[int]float64{2000: 95} // average bootstrap, in seconds
+	stormPublishedSizes = map[int]float64{1000: 901, 1500: 1383, 2000: 1858}
+)
 
 // stormLimit is the time after which a storm fails.
 const stormLimit = 5 * time.Minute
@@ -58,7 +61,9 @@ func planStorm(s Setup) *work {
 		}
 	}
 	r.Notes = append(r.Notes, "The Rapid paper (ATC'18) started the members within a few seconds, on shared machines. Its value for memberlist includes the time for this. "+
-		"Here, all members start together, and hosts respond immediately.")
+		"Here, all members start together, and hosts respond immediately.",
+		"The study counts the sizes every 100 ms, and the paper once a second. The scenario storm counts like the paper, and can also use the rules of HashiCorp Serf"+
+			report.CommandPrefix+"serfsim run -nodes 1000 -compare hashicorp=100% storm")
 	return &work{jobs, func() *report.Report {
 		curves := chart.Chart{Key: "entries_that_members_have_of_each_other", Title: "Completeness of the member tables",
 			X: report.TimeAxis, Y: chart.Axis{Label: "entries present", Unit: "%"}}
@@ -95,12 +100,16 @@ func stormFigures(r *report.Report, runs []storm) {
 	}
 	whole := describe(agreed.Figure(fmt.Sprintf("until %d agree", n), "s"), "agreement", "until all agree")
 	if published, known := stormPublished[n]; known {
-		whole = whole.Expect(published, "slowest bootstrap of memberlist in Rapid, ATC'18, figure 5")
+		whole = whole.Expect(published, "average bootstrap of memberlist in Rapid, ATC'18, section 7")
 	}
 	name := func(format string) string { return fmt.Sprintf(format, n) }
+	seen := describe(sizes.Figure(name("different sizes reported on the way to %d"), ""), "sizes", "different cluster sizes seen before they agree")
+	if published, known := stormPublishedSizes[n]; known {
+		seen = seen.Expect(published, "memberlist in Rapid, ATC'18, table 1")
+	}
 	r.Figures = append(r.Figures, whole,
 		describe(half.Figure(name("until %d have half of all entries"), "s"), "half_entries", "until the member tables have half of all entries"),
-		describe(sizes.Figure(name("different sizes reported on the way to %d"), ""), "sizes", "different cluster sizes seen before they agree"),
+		seen,
 		describe(packets.Figure(name("packets that one of %d sent"), ""), "packets", "packets sent by each"),
 		describe(streams.Figure(name("what one of %d sent in streams"), "MB"), "streams", "sent in streams by each"),
 		describe(failures.Figure(name("times that one of %d was called failed"), ""), "failures", "reports of running members as failed"))

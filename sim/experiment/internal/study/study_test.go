@@ -151,6 +151,16 @@ func TestMembersAgreeSoonAfterJoinStorm(t *testing.T) {
 	}
 }
 
+func TestStormIsComparedWithRapidOnlyAtItsSizes(t *testing.T) {
+	for nodes, want := range map[int][2]float64{100: {}, 1000: {0, 901}, 1500: {0, 1383}, 2000: {95, 1858}} {
+		r := new(report.Report)
+		stormFigures(r, []storm{{nodes: nodes, Done: true}})
+		if got := [2]float64{report.Find(r, "agree").Expected, report.Find(r, "different sizes").Expected}; got != want {
+			t.Errorf("%d members: the expected time and number of sizes are %v, want %v", nodes, got, want)
+		}
+	}
+}
+
 func TestUnstableNetworkFailsOnlyFaultyMembers(t *testing.T) {
 	r := runStudy(t, flipflopStudy, Setup{Seed: 1, Nodes: []int{60}, Runs: 1})
 	if len(r.Figures) != 8 {
