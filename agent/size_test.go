@@ -2,6 +2,8 @@ package agent
 
 import (
 	"bytes"
+	"debug/buildinfo"
+	"go/version"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,10 +26,13 @@ func main() {
 }
 `
 
+// memberBytesMax has a tenth more than the measured size of smallestMember. The standard library is
+// most of that size, so no limit holds for a version of Go that is not listed.
+var memberBytesMax = map[string]int{"linux/amd64 go1.26": 6_800_000, "linux/amd64 go1.27": 7_750_000}
+
 // TestEmbeddedMemberIsSmall builds the smallest program that is a member. What package agent uses
 // is part of all programs that embed it.
 func TestEmbeddedMemberIsSmall(t *testing.T) {
-	const bytesMax = 6_800_000 // a tenth more than with Go 1.26, because other versions differ
 	dir := t.TempDir()
 	source, path := filepath.Join(dir, "main.go"), filepath.Join(dir, "member")
 	testutil.WriteFile(t, source, smallestMember)
@@ -52,7 +57,10 @@ func TestEmbeddedMemberIsSmall(t *testing.T) {
 			t.Errorf("%s is part of the program: %s", function, remedy)
 		}
 	}
-	if runtime.GOOS == "linux" && runtime.GOARCH == "amd64" && len(program) > bytesMax {
+	info, err := buildinfo.ReadFile(path)
+	testutil.Require(t, err)
+	bytesMax, isKnown := memberBytesMax[runtime.GOOS+"/"+runtime.GOARCH+" "+version.Lang(info.GoVersion)]
+	if isKnown && len(program) > bytesMax {
 		t.Errorf("the program has %d bytes, want at most %d", len(program), bytesMax)
 	}
 }
