@@ -3,6 +3,7 @@ package serf
 import (
 	"context"
 	"log"
+	"sync"
 	"time"
 
 	"serf/agent"
@@ -20,25 +21,65 @@ const (
 // forwarder passes the events of an agent to Config.EventCh.
 type forwarder struct {
 	conf    *Config
-	channel chan<- Event // nil until conf has one
 	events  *agent.Subscription
 	stopped <-chan struct{} // closed when the agent has stopped
+
+	// Some programs set EventCh after Create or Join. Until then, findChannel gets all events.
+	wakeups *agent.Subscription // nil if Create had a channel
+	mu      sync.Mutex          // for findChannel
+	channel chan<- Event        // does not change once it is set
+	first   agent.Event         // for which findChannel has found the channel
 }
 
 // subscribe starts to queue the events of a.
 func (f *forwarder) subscribe(a *agent.Agent) {
 	f.events, f.stopped = a.Subscribe(agent.Filter{}, queuedEventsMax, agent.DropOldest), a.Done()
 	f.events.ExpectDrops() // logDrops reports them
+	if f.channel == nil {
+		f.wakeups = a.Subscribe(agent.Filter{}, 1, agent.DropOldest)
+		f.wakeups.ExpectDrops()
+	}
+}
+
+// findChannel reads Config.EventCh for each queued event, and discards the event while that field
+// is nil. It reports whether there is a channel.
+//
+// Create and Join call it for the events that they have caused. Otherwise run would read the field
+// just when the program sets it, which is a data race.
+func (f *forwarder) findChannel() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	noWait, cancel := context.WithCancel(context.Background())
+	cancel()
+	for f.channel == nil {
+		e, err := f.events.Next(noWait)
+		if err != nil {
+			return false
+		}
+		f.channel, f.first = f.conf.EventCh, e
+	}
+	return true
+}
+
+// awaitChannel returns true when there is a channel, and false if the agent stops first.
+func (f *forwarder) awaitChannel() bool {
+	for range f.wakeups.All(context.Background()) {
+		if f.findChannel() {
+			return true
+		}
+	}
+	return false
 }
 
 // run sends events until the agent has stopped, and then those for which the channel has room.
 func (f *forwarder) run(translate func(agent.Event) Event) {
-	for e := range f.events.All(context.Background()) {
-		if f.channel == nil {
-			// Some programs set the channel after Create.
-			f.channel = f.conf.EventCh
+	if f.wakeups != nil {
+		if !f.awaitChannel() || !f.send(translate(f.first)) {
+			return
 		}
-		if f.channel != nil && !f.send(translate(e)) {
+	}
+	for e := range f.events.All(context.Background()) {
+		if !f.send(translate(e)) {
 			return
 		}
 	}
