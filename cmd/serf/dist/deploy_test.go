@@ -53,3 +53,19 @@ func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
 		h.wants(h.run("! setpriv --reuid=www-data --regid=www-data --init-groups flock "+lock+" true"), "Permission denied")
 	}
 }
+
+// If another program had the port, the commands of a CI job could reach another cluster.
+func TestTunnelOfTheManualFailsIfItsPortIsTaken(t *testing.T) {
+	t.Parallel()
+	tunnel := strings.TrimSpace(testutil.ManualExample(t, "../../../docs/security.md", "ssh ")) + " >/root/ssh.log 2>&1"
+	h := newHost(t)
+	h.run("dpkg --purge serf; " + install + `; cp /etc/serf/serf.json.example /etc/serf/serf.json; systemctl start serf
+		echo 127.0.0.1 lb1 >>/etc/hosts; rm -rf /root/.ssh; mkdir -p /run/sshd /root/.ssh; cd /root/.ssh
+		ssh-keygen -q -t ed25519 -N '' -f id_ed25519; cp id_ed25519.pub authorized_keys
+		echo "lb1 $(cat id_ed25519.pub)" >known_hosts
+		/usr/sbin/sshd -f /dev/null -h $PWD/id_ed25519 -o ListenAddress=127.0.0.1 -o UsePAM=yes -E /root/sshd.log`)
+	h.waitFor("ssh lb1 serf members")
+	h.wants(h.run("if "+tunnel+"; then exit 1; fi; cat /root/ssh.log"), "Address already in use")
+	h.run("systemctl stop serf; " + tunnel)
+	h.wants(h.run("if "+tunnel+"; then exit 1; fi; cat /root/ssh.log"), "Address already in use")
+}

@@ -8,7 +8,9 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,13 +21,15 @@ import (
 
 // slowApp is an application whose pages only sleep. Its health path waits in the same queue.
 type slowApp struct {
-	host    *host
-	server  *http.Server
-	workers chan struct{} // has an element for each busy worker
+	host   *host
+	server *http.Server
 
 	delay    atomic.Int64 // of each response, in nanoseconds, before it gets a worker
 	pageTime atomic.Int64 // for which a page occupies its worker, in nanoseconds
 	checks   atomic.Int64 // the requests of the host's own agent
+
+	mu     sync.Mutex
+	freeAt [slowAppWorkers]time.Time // of each worker, the earliest first
 }
 
 // slowAppWorkers is the number of pages on which a slowApp works concurrently.
@@ -40,12 +44,23 @@ func (a *slowApp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case <-r.Context().Done():
 		return
 	}
-	a.workers <- struct{}{}
-	if r.URL.Path != "/healthz" {
-		time.Sleep(time.Duration(a.pageTime.Load()))
+	work := time.Duration(a.pageTime.Load())
+	if r.URL.Path == "/healthz" {
+		work = 0
 	}
-	<-a.workers
+	time.Sleep(time.Until(a.enqueue(work)))
 	fmt.Fprint(w, a.host.Node)
+}
+
+// enqueue returns the time at which a request is done. It is computed, so that a busy machine does
+// not lower the application's capacity.
+func (a *slowApp) enqueue(work time.Duration) time.Time {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	done := time.Now().Add(max(0, time.Until(a.freeAt[0])) + work)
+	a.freeAt[0] = done
+	slices.SortFunc(a.freeAt[:], time.Time.Compare)
+	return done
 }
 
 // slowSite has servers with a slowApp, and load balancers.
@@ -63,7 +78,7 @@ func startSlowSite(t *testing.T, n int, recipes ...string) *slowSite {
 	for i := range n {
 		h := w.newHost(fmt.Sprintf("web%d", i+1))
 		w.install(announceRecipe, h)
-		app := &slowApp{host: h, workers: make(chan struct{}, slowAppWorkers)}
+		app := &slowApp{host: h}
 		app.server = &http.Server{Handler: app}
 		var listener net.Listener
 		testutil.Require(t, h.Host.Do(func() (err error) {
