@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -41,9 +42,9 @@ func (p *program) forceLeave(c *cli.Context) error {
 	if err != nil {
 		return failure("Error force leaving: %v", err)
 	}
-	missing := ""
+	missing, isLost := "", false
 	if !known && p.interactive() {
-		missing = missingCount(c, client)
+		missing, isLost = missingCount(c, client), slices.Contains(lostNames(c, client), node)
 	}
 	if err := client.ForceLeave(c.Context, node, prune); err != nil {
 		return failure("Error force leaving: %v", err)
@@ -52,7 +53,8 @@ func (p *program) forceLeave(c *cli.Context) error {
 		// Scripts that shrink a cluster prune a member first and stop it afterwards.
 		fmt.Fprintf(p.stderr, "warning: %q was alive, and stays a member if its agent still runs; "+
 			"run serf leave on its host, or stop the agent, then run this command again\n", node)
-	} else if missing == "" || missing == missingCount(c, client) { // otherwise it was missing
+	} else if !isLost && (missing == "" || missing == missingCount(c, client)) {
+		// A member that was lost or missing is not in the list, but the command has removed it.
 		p.hint(forceLeaveHint(node, before, known, prune))
 	}
 	if c.String("format") == "text" {

@@ -73,7 +73,7 @@ func (l List) Value(addr netip.AddrPort) string {
 // interface.
 func (l List) Spare(network netip.Prefix) (spare Addr, isFound bool) {
 	match, err := l.InNetwork(network)
-	if err != nil || match.onLoopback() || IsGuestBridge(match.Interface.Name) {
+	if err != nil || match.onLoopback() || match.IsOnGuestBridge() {
 		return Addr{}, false
 	}
 	return match, true

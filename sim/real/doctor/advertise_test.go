@@ -290,6 +290,17 @@ func TestAdvertisedNetwork(t *testing.T) {
 			w.restart([]agent{a})
 			w.cured(a, "-quick")
 		},
+		"address-lost-beside-a-bridge": func(w *world) {
+			w.start(1)
+			a := w.addRented()
+			a.Host.IP("link add guests up type bridge", "link add guest master guests up type veth peer name inner",
+				"link set inner up", "addr add 10.77.0.1/24 dev guests")
+			w.Join(a)
+			w.AwaitAgreement()
+			a.Host.IP("-4 addr flush dev eth0")
+			r := w.awaitFinding(a, "this host no longer has the address")
+			w.part(describe(r.Checks...), "restart the agent with -bind=ADDRESS")
+		},
 		"network-of-docker": func(w *world) {
 			w.start(1)
 			a := w.addRented("-advertise=172.16.0.0/12")

@@ -18,6 +18,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // mount returns the directory of a new file system in memory.
@@ -132,17 +133,21 @@ func hungHandler(w *world) {
 	pidFile := w.file("")
 	script := w.file(`[ "$SERF_USER_EVENT" != hang ] || { echo $$ >` + pidFile + "; exec sleep 1000; }")
 	w.start(1)
-	a := w.start(1, "-event-handler=user=sh "+script)[0]
-	a.MustRun(w, "event", "hang")
-	a.MustRun(w, "event", "next")
-	w.diagnoseQuickly(a, "^warn handlers: .*has been running for .*that wait: 1 => .*end its process, and set handler_timeout")
-	w.follow("if it hangs, end its process")
+	config := w.file("{}")
+	a := w.start(1, "-event-handler=user=sh "+script, "-config-file="+config)[0]
+	a.MustRun(w, "event", "-coalesce=false", "hang", "1")
+	a.MustRun(w, "event", "-coalesce=false", "hang", "2")
+	w.diagnoseQuickly(a, "^warn handlers: .*has been running for .*that wait: 1 => .*set handler_timeout, reload the agent, and then end")
+	w.follow("if it hangs, set handler_timeout")
+	testutil.WriteFile(w, config, `{"handler_timeout": "2s", "tags": {"reloaded": "yes"}}`)
+	testutil.Require(w, a.Signal(syscall.SIGHUP))
+	a.AwaitLog(w, "EventMemberUpdate")
 	w.paste(a, "kill $(cat "+pidFile+")")
-	w.cured(a)
-
-	w.restart([]agent{a}, "-handler-timeout=2s")
-	a.MustRun(w, "event", "hang")
 	a.AwaitLog(w, "was killed")
+	for _, name := range []string{"a", "b", "c"} { // doctor warns if half of the runs have failed
+		a.MustRun(w, "event", name)
+	}
+	w.cured(a)
 }
 
 func TestHosts(t *testing.T) {
