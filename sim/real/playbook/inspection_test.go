@@ -48,6 +48,7 @@ func TestInspectionRejectsWrongValues(t *testing.T) {
 		{{unit("ExecStart=/bin/true\nEnviroment=" + secret), "reject line 3"}, {unit("ExecStart=/usr/bin/nodde"), "needs /usr/bin/nodde"}},
 		{{unit("User=root"), "would reject a.service"}, {unit("ExecStart=/bin/true\n[Unit]\nRequires=b.service"), "requires b.service"}},
 		{{"serf_units: [systemd-reboot.service]", "cannot be enabled"}, {strings.Replace(unit("ExecStart=/bin/true"), "multi-user", "multiuser", 1), "lacks multiuser.target"}},
+		{{unit("ExecStart=/bin/true\nUser=nope"), "User=nope, which the host lacks"}},
 		{{"serf_tags: {a: '{{ range service }}'}", "needs src"}},
 		{{"ansible_host: lb1", "lb1, web1 lead to the same host"}},
 		{{"serf_tags: {a: '{{ typo }}'}", "is undefined"}, {file("dest: '{{ other }}', " + rest), "cannot evaluate"}},

@@ -165,6 +165,21 @@ class Checks(unittest.TestCase):
                 self.assert_result(problem, error_of(
                     lambda: unitcheck.require_target(APP, text, is_present)))
 
+    def test_accounts_and_variables(self) -> None:
+        for text, problem in [("User=root\r\nGroup=root", ""),
+                              ("User=no-such-user", "User=no-such-user"),
+                              ("Group = no-such-group", "Group=no-such-group"),
+                              ("User=no-such-user\nUser=root", ""),
+                              ("User=no-such-user\nDynamicUser=yes", ""),
+                              ("User=%i\nGroup=54321", ""),
+                              ("EnvironmentFile=/etc/none", "needs /etc/none"),
+                              ("EnvironmentFile=/etc/none\nEnvironmentFile=", ""),
+                              ("EnvironmentFile=-/etc/none\nEnvironmentFile=/srv/none", ""),
+                              ("EnvironmentFile=" + ARGUMENTS, "")]:
+            with self.subTest(text):
+                self.assert_result(problem, error_of(
+                    lambda: unitcheck.require_environment(APP, text, files())))
+
     def test_deleted_files(self) -> None:
         for name, path, problem in [(RENDER, "/none/tmpl", "needs it"),
                                     (RENDER, "/none/pem", "needs it"),

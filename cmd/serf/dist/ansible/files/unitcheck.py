@@ -45,6 +45,8 @@ def require_valid(name: str, files: Files) -> None:
 
     if own:
         require_clean_report(name, analyze(name), texts, has_unit)
+        in_order = sorted(own, key=lambda file: (file.endswith(".conf"), os.path.basename(file)))
+        require_environment(name, "\n".join(texts[file] for file in in_order), files)
     require_target(name, "\n".join([files.text(path), *texts.values()]), has_unit)
 
 
@@ -69,6 +71,28 @@ def require_files(name: str, status: systemd.Status, files: Files,
         for named in named_paths(re.sub(r"=[-!]/\S+", "", files.text(path))):
             if named in files.delete:
                 raise Stop(f"{named} has left serf_files, but {name} needs it. {remedy}")
+
+
+def require_environment(name: str, text: str, files: Files) -> None:
+    """systemd looks for the user and the variables only when it starts the unit."""
+    def values(directive: str) -> list[str]:
+        found: list[str] = []
+        for value in re.findall(rf"(?m)^[ \t]*{directive}[ \t]*=[ \t]*(\S*)", text):
+            found = [*found, value] if value else []  # An empty value resets the list.
+        return found
+
+    accounts = {} if values("DynamicUser") else {"User": "passwd", "Group": "group"}
+    for directive, database in accounts.items():
+        for account in values(directive)[-1:]:
+            is_name = re.fullmatch(r"[A-Za-z][\w.-]*", account)  # and not _serf, 33 or %i
+            if is_name and host.run("getent", database, account, check=False).returncode:
+                raise Stop(f"{name} has {directive}={account}, which the host lacks. Create that "
+                           "account, or correct the unit.")
+    for path in values("EnvironmentFile"):
+        # A file elsewhere may come with the first release.
+        is_present = path in files.wanted or os.path.exists(path)
+        if re.fullmatch(r"/etc/[\w./@-]+", path) and not is_present:
+            raise Stop(f"{name} needs {path}. Add that file to serf_files, or correct the unit.")
 
 
 def require_target(name: str, text: str, has_unit: Callable[[str], bool]) -> None:
