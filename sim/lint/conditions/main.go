@@ -8,7 +8,7 @@
 //
 // Usage:
 //
-//	go run ./sim/proof/conditions folder...
+//	go run ./sim/lint/conditions folder...
 package main
 
 import (

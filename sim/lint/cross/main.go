@@ -1,6 +1,6 @@
 // Command cross checks all packages and their tests for other platforms:
 //
-//	go run ./sim/proof/cross -tags TAGS OS_ARCHITECTURE...
+//	go run ./sim/lint/cross -tags TAGS OS_ARCHITECTURE...
 //
 // It finds missing names, and constants that overflow an int of 32 bits, and runs the analyzers of
 // "go vet". Unlike that command it compiles nothing, so it takes seconds instead of minutes for

@@ -4,7 +4,7 @@
 //
 // Usage:
 //
-//	go run ./sim/proof/deprecated [build flags]
+//	go run ./sim/lint/deprecated [build flags]
 package main
 
 import (
