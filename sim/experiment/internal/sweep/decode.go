@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 	"unicode/utf8"
 
@@ -47,8 +48,8 @@ func (s *Sweep) decodeStrictly(b []byte, known *Scenarios) error {
 func checkSyntax(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	err := d.Decode(new(json.RawMessage))
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return fmt.Errorf("%s: %w", positionAfter(b[:max(0, syntax.Offset-1)]), err)
+	if isSyntaxError(err) {
+		return fmt.Errorf("%s: %w", positionAfter(beforeSyntaxError(b)), err)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", positionAfter(bytes.TrimRight(b, jsonSpace)), io.ErrUnexpectedEOF)
@@ -57,6 +58,19 @@ func checkSyntax(b []byte) error {
 		return fmt.Errorf("%s: unexpected data after the JSON object", positionAfter(b[:len(b)-len(rest)]))
 	}
 	return nil
+}
+
+func isSyntaxError(err error) bool {
+	_, ok := errors.AsType[*json.SyntaxError](err)
+	return ok
+}
+
+// beforeSyntaxError returns the longest beginning of b that has no syntax error. The offset in
+// json.SyntaxError depends on the version of Go.
+func beforeSyntaxError(b []byte) []byte {
+	return b[:sort.Search(len(b), func(i int) bool {
+		return isSyntaxError(json.NewDecoder(bytes.NewReader(b[:i+1])).Decode(new(json.RawMessage)))
+	})]
 }
 
 // positionAfter returns the line and the column of the character that follows text.
