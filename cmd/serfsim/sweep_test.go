@@ -12,12 +12,13 @@ import (
 	"testing"
 
 	"serf/sim/experiment"
+	"serf/sim/testutil"
 )
 
 // sweepFile writes the file of a small sweep, and returns its path and the directory.
 func sweepFile(t *testing.T) (file, dir string) {
 	t.Helper()
-	dir = t.TempDir()
+	dir = testutil.ShortTempDir(t)
 	file = filepath.Join(dir, "event.json")
 	text := `{"scenario": "event", "seeds": "1..2", "nodes": [5, 8], "for": "30s"}`
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
@@ -119,7 +120,7 @@ func TestInvalidSweepsAreReported(t *testing.T) {
 }
 
 func TestMergedStudyPrintsTheSameReport(t *testing.T) {
-	dir := t.TempDir()
+	dir := testutil.ShortTempDir(t)
 	file, to := filepath.Join(dir, "storm.json"), filepath.Join(dir, "storm.jsonl")
 	if err := os.WriteFile(file, []byte(`{"study": "storm", "nodes": [8], "runs": 3}`), 0o644); err != nil {
 		t.Fatal(err)
@@ -146,7 +147,7 @@ func TestMergedStudyPrintsTheSameReport(t *testing.T) {
 }
 
 func TestSweepEndsWithARowForEachCombination(t *testing.T) {
-	dir := t.TempDir()
+	dir := testutil.ShortTempDir(t)
 	file, to := filepath.Join(dir, "tune.json"), filepath.Join(dir, "tune.jsonl")
 	text := `{"scenario": "power-off", "seeds": "1..2", "nodes": 4, "for": "1m", "probe_interval": ["500ms", "2s"]}`
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
@@ -211,7 +212,7 @@ func TestNumberWithAPointIsNotOutOfRange(t *testing.T) {
 
 // CSV has no place for the warning about results from before a correction.
 func TestCSVOfOutdatedResultsGetsANote(t *testing.T) {
-	dir := t.TempDir()
+	dir := testutil.ShortTempDir(t)
 	file, to := filepath.Join(dir, "sweep.json"), filepath.Join(dir, "out.jsonl")
 	if err := os.WriteFile(file, []byte(`{"scenario": "idle", "nodes": 3, "for": "1s", "event-rate": 1}`), 0o644); err != nil {
 		t.Fatal(err)
