@@ -32,6 +32,7 @@ func TestScriptRetriesOnlyATemporaryError(t *testing.T) {
 			archive := s.archive("index.php")
 			s.respond.Store(new(func(w http.ResponseWriter) {
 				if int(requests.Add(1)) <= tt.times {
+					w.Header().Set("Retry-After", "3600")
 					http.Error(w, "not now", tt.status)
 					return
 				}
@@ -191,4 +192,17 @@ func TestCheckNeedsOnlyAProtectedFile(t *testing.T) {
 	s.check("install-archive", "name a .conf file")
 	s.sh("chmod g+w new.conf")
 	s.check("new.conf", "other users can write new.conf")
+
+	s.configure("http", goodSettings)
+	s.check("apps/http.conf", "")
+	s.sh("chmod g+w apps")
+	s.check("apps/http.conf", "other users can write "+s.root+"/apps;")
+}
+
+// In a trap, a bare "return" has the status of the failure, which would end the clean-up early.
+func TestFailedPrepareLeavesNoTemporaryFolder(t *testing.T) {
+	s := newServer(t)
+	s.configure("http", goodSettings+"PREPARE=false")
+	s.wantFailure("http", "v1", "the command PREPARE")
+	s.want("ls -A srv/releases", ".lock .service")
 }
