@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"unicode"
@@ -26,6 +27,7 @@ func newSuccession(removed, added []*queue) *succession {
 		pairs: make(map[*queue]*queue), formerOf: make(map[*queue]*queue), isGuess: make(map[*queue]bool),
 		knownSuccessors: make(map[*queue][]*queue), knownForms: make(map[*queue][]*queue),
 	}
+	s.pair(func(old, q *queue) bool { return sharesFilters(old, q) && s.isClosest(old, q) })
 	s.pair(func(old, q *queue) bool { return sharesFilters(old, q) && sharesScript(old, q) })
 	s.pair(sharesScript)
 	s.pair(func(old, q *queue) bool { return sharesFilters(old, q) && s.resembles(old, q) })
@@ -34,6 +36,16 @@ func newSuccession(removed, added []*queue) *succession {
 	}
 	s.pair(sharesFilters)
 	return s
+}
+
+// isClosest reports whether the script of q contains that of old, and no longer removed script.
+// "nice sync --full" is the new form of "sync --full", not of "sync".
+func (s *succession) isClosest(old, q *queue) bool {
+	size := func(q *queue) int { return len(scriptWords(q)) }
+	isLonger := func(other *queue) bool {
+		return size(other) > size(old) && size(other) <= size(q) && sharesScript(other, q)
+	}
+	return size(old) <= size(q) && sharesScript(old, q) && !slices.ContainsFunc(s.removed, isLonger)
 }
 
 // pair pairs the remaining queues that are alike, in the order of the configuration.
@@ -86,6 +98,11 @@ func (s *succession) isRecognised(old *queue) bool {
 	return slices.ContainsFunc(s.successors(old), func(q *queue) bool { return sharesScript(old, q) })
 }
 
+// isEdited reports whether the removed queue old has a new form with a similar script.
+func (s *succession) isEdited(old *queue) bool {
+	return s.pairs[old] != nil && s.resembles(old, s.pairs[old])
+}
+
 // possibleForms returns all queues that may stand for old after this reload. In doubt it returns
 // too many, because a warning about a dropped event does less harm than a second run.
 func (s *succession) possibleForms(old *queue) []*queue {
@@ -102,7 +119,8 @@ func (s *succession) possibleForms(old *queue) []*queue {
 		former := s.formerOf[q]
 		hasOtherScript := former != nil && sharesScript(former, q)
 		isSuccessor := q == s.pairs[old] || (sharesScript(old, q) && slices.Contains(s.successors(old), q))
-		if isSuccessor || (!hasOtherScript && (isUntraced || s.resembles(old, q))) {
+		isEditOfOther := former != nil && s.isEdited(former)
+		if isSuccessor || (!hasOtherScript && ((isUntraced && !isEditOfOther) || s.resembles(old, q))) {
 			forms = append(forms, q)
 		}
 	}
@@ -114,9 +132,11 @@ func (s *succession) possibleForms(old *queue) []*queue {
 }
 
 // resembles reports whether the scripts of old and q have a word in common that no other removed
-// script has, as "bill -v" and "bill -q" do. Options and numbers do not count.
+// script has, as "bill -v" and "bill -q" do. Options, numbers and folders do not count.
 func (s *succession) resembles(old, q *queue) bool {
-	has := func(q *queue, word string) bool { return slices.Contains(scriptWords(q), word) }
+	has := func(q *queue, word string) bool {
+		return slices.ContainsFunc(scriptWords(q), func(w string) bool { return path.Base(w) == path.Base(word) })
+	}
 	return slices.ContainsFunc(scriptWords(old), func(word string) bool {
 		isCommon := slices.ContainsFunc(s.removed, func(other *queue) bool { return other != old && has(other, word) })
 		return strings.IndexAny(word, "-0123456789") != 0 && has(q, word) && !isCommon
