@@ -50,11 +50,16 @@ func TestCensusOmitsAffectedMembers(t *testing.T) {
 	testutil.Want(t, "smallest size", figureByKey(r, "size_smallest").Value, 4)
 }
 
-func TestCensusOfOnlyAffectedMembersMeasuresNothing(t *testing.T) {
-	r := runWithCharts(t, faultsScenario, "nodes", "3", "for", "5s", "faults", "late hosts=100% for=5s")
-	for _, key := range []string{"size_smallest", "size_missing"} {
-		if f := figureByKey(r, key); f.Measured() {
-			t.Errorf("%s is %v", key, f.Value)
+func TestCensusWithoutAHealthyMemberHidesNoOutage(t *testing.T) {
+	for faults, smallest := range map[string]float64{
+		"crash hosts=100% at=5s for=30s":     0,
+		"leave hosts=100% for=5s":            0,
+		"late hosts=100% for=1m; kill at=5s": 4,
+	} {
+		r := runWithOptions(t, faultsScenario, "nodes", "5", "for", "2m", "faults", faults)
+		testutil.Want(t, "smallest size with "+faults, figureByKey(r, "size_smallest").Value, smallest)
+		if n := figureByKey(r, "size_missing").Value; !(n > 0.1) {
+			t.Errorf("%s: %v members are missing on average", faults, n)
 		}
 	}
 }
