@@ -108,3 +108,18 @@ func TestLongestFailureIsNotTheSumOfRepeatedOnes(t *testing.T) {
 		t.Errorf("the longest failure lasts %v s, want about as long as one partition of 20 s", s)
 	}
 }
+
+// An agent that has stopped never reports that a member is alive again, and a member that has
+// stopped is rightly listed as failed.
+func TestLongestFailureEndsWhenAnAgentStops(t *testing.T) {
+	for _, faults := range []string{
+		"partition for=20s; kill hosts=2 at=15s",
+		"partition for=20s; kill hosts=100% at=15s",
+		"partition hosts=4 for=20s; crash hosts=5 at=15s for=1m",
+	} {
+		r := runWithOptions(t, faultsScenario, "nodes", "10", "for", "2m", "faults", faults)
+		if s := figureByKey(r, "failed_longest").Value; s < 5 || s > 25 {
+			t.Errorf("%s: the longest failure lasts %v s, want at most about the partition of 20 s", faults, s)
+		}
+	}
+}

@@ -37,7 +37,7 @@ func TestResumedSweepWarnsOnlyOfResultsThatWereMeasuredDifferently(t *testing.T)
 		`"scenario": "faults", "faults": "late every=1s"`: true,
 		`"scenario": "event"`:                             false,
 		`"scenario": "form", "event-rate": 1`:             false,
-		`"scenario": "faults", "faults": "late"`:          false,
+		`"scenario": "faults", "faults": "late"`:          true,
 		`"scenario": "tags", "faults": "late at=1s"`:      false,
 	} {
 		text := `{"seeds": "1..2", "nodes": 3, "for": "2s", ` + options + `}`

@@ -44,15 +44,15 @@ func (r *Report) counterpart(o *Report, i int) int {
 
 // Difference returns b − a. Its 95 % confidence interval combines those of both figures for
 // independent measurements (method of variance estimates recovery by Zou and Donner). If neither
-// has one, the difference has none. Nor has it one if a rate without an interval is compared with
-// the upper bound of a rate of 0; see GroupedRate.
+// has one, the difference has none. Nor has it one if the error of only one figure is known; see
+// GroupedRate and SlowestFigure.
 func Difference(a, b *Figure) Figure {
 	d := Figure{Key: a.Key, Name: a.Name, Text: a.Text, Unit: a.Unit, Clocked: a.Clocked, Value: b.Value - a.Value}
 	if !a.Measured() || !b.Measured() {
 		d.Value = math.NaN()
 		return d
 	}
-	if (a.isUpperBound() && b.lacksInterval()) || (b.isUpperBound() && a.lacksInterval()) {
+	if (a.Bounded() && b.lacksInterval()) || (b.Bounded() && a.lacksInterval()) {
 		return d
 	}
 	aLow, aHigh := a.interval()
@@ -61,9 +61,6 @@ func Difference(a, b *Figure) Figure {
 	d.High = d.Value + math.Hypot(bHigh-b.Value, a.Value-aLow)
 	return d
 }
-
-// isUpperBound reports whether f is the rate of an event that was never seen.
-func (f *Figure) isUpperBound() bool { return f.Value == 0 && f.Bounded() }
 
 // lacksInterval reports whether the error of f is not known. The mean of equal values has the
 // error 0.

@@ -9,7 +9,10 @@ import (
 func TestDifferenceCombinesBothIntervals(t *testing.T) {
 	for _, c := range []struct{ a, b, want Figure }{
 		{Figure{Value: 10, Low: 7, High: 13}, Figure{Value: 20, Low: 16, High: 24}, Figure{Value: 10, Low: 5, High: 15}},
-		{Figure{Value: 10}, Figure{Value: 20, Low: 16, High: 24}, Figure{Value: 10, Low: 6, High: 14}},
+		{Figure{Value: 10, Low: 10, High: 10}, Figure{Value: 20, Low: 16, High: 24}, Figure{Value: 10, Low: 6, High: 14}},
+		// last_report has an interval without faults, and none with them.
+		{Figure{Value: 4, Low: 3, High: 5}, Figure{Value: 8}, Figure{Value: 4}},
+		{Figure{Value: 8}, Figure{Value: 4, Low: 3, High: 5}, Figure{Value: -4}},
 		{Figure{Value: 10}, Figure{Value: 7}, Figure{Value: -3, Low: -3, High: -3}},
 		// Intervals can be asymmetric: the lower bound uses that of b and the upper one of a.
 		{Figure{Value: 0, High: 4}, Figure{Value: 3, Low: 0, High: 15}, Figure{Value: 3, Low: -2, High: 15}},
@@ -29,7 +32,7 @@ func TestDifferenceCombinesBothIntervals(t *testing.T) {
 }
 
 func TestComparisonIsOneTable(t *testing.T) {
-	a := &Report{Name: "n", Title: "T", Setting: "S", Figures: []Figure{{Name: "old", Value: 4, Unit: "s"}, {Name: "only in A", Value: 1}}, Partial: "half"}
+	a := &Report{Name: "n", Title: "T", Setting: "S", Figures: []Figure{{Name: "old", Value: 4, Unit: "s", Low: 4, High: 4}, {Name: "only in A", Value: 1}}, Partial: "half"}
 	b := &Report{Name: "n", Title: "T", Setting: "S2", Figures: []Figure{{Name: "old", Value: 3, Unit: "s", Low: 2, High: 4}}}
 	var text strings.Builder
 	if err := Write(&text, "text", Compare(a, b, "x=2")...); err != nil {
