@@ -4,6 +4,7 @@ from __future__ import annotations
 import unittest
 from dataclasses import replace
 from typing import Callable
+from unittest import mock
 
 import systemd
 import unitcheck
@@ -12,7 +13,7 @@ import verify
 from agent import Finding
 from files import File, Files
 from host import Stop
-from state import State
+from state import Before, State
 from systemd import Status
 
 APP, RENDER = "none.service", "serf-render@none.service"
@@ -108,6 +109,15 @@ class Changes(unittest.TestCase):
         self.assertEqual((stored.unverified_units, stored.enabled_units), ([RENDER], [RENDER]))
         self.assertEqual(units.compare({RENDER: RUNNING}, stored, files()).restart, [RENDER])
 
+    def test_a_slow_crash_is_not_steady(self) -> None:
+        shown = "Id=a\nLoadState=loaded\nActiveState=active\nSubState=running\n"
+        for restarts, is_steady in [("", True), ("NRestarts=0", True), ("NRestarts=2", False)]:
+            status = systemd.parse_status(shown + restarts)
+            with self.subTest(restarts), mock.patch("systemd.status", return_value=status):
+                with mock.patch("time.sleep"):
+                    error = error_of(lambda: units.require_steady([APP]))
+                self.assertEqual(error is None, is_steady)
+
     def test_warnings(self) -> None:
         tested = "ConditionTimestampMonotonic=5\nConditionResult="
         for properties, count in [
@@ -190,6 +200,29 @@ class Checks(unittest.TestCase):
                 self.assert_result(problem, error_of(
                     lambda: unitcheck.require_files(name, RUNNING, files(deleted=path))))
 
+    def test_services_of_sockets_and_timers(self) -> None:
+        folder = "/etc/systemd/system/"
+        for name, text, deleted, problem in [
+            ("none.timer", "", "", ""),
+            ("none.timer", "", "/none/job", "none.service needs it"),
+            ("none.socket", "", UNIT, "starts none.service"),
+            ("a.timer", "Unit=none.service", "", ""),
+            ("none.timer", "Unit=typo.service", "", "starts typo.service"),
+            ("none.socket", "Accept=yes", "", "starts none@0.service"),
+        ]:
+            texts = {folder + name: text, UNIT: "ExecStart=/none/job", "/none/job": ""}
+            after = Files({path: File(texts[path].encode(), 0, 0, 0o644)
+                           for path in texts if path != deleted}, [], deleted.split())
+
+            def find(unit: str, _: Files) -> bool:
+                return folder + unit in after.wanted
+
+            with self.subTest(name=name, text=text, deleted=deleted):
+                with mock.patch("unitcheck.find", find):
+                    with mock.patch("systemd.status", return_value=ABSENT):
+                        self.assert_result(problem, error_of(
+                            lambda: unitcheck.require_service(name, RUNNING, after)))
+
     def test_rejected_lists(self) -> None:
         for text, is_rejected in [
             ("/a.conf has been stale for 1m2s: cannot reload: exit status 1", True),
@@ -202,12 +235,25 @@ class Checks(unittest.TestCase):
                 finding = Finding("render", "warn", text)
                 self.assertEqual(verify.is_rejected_list(finding, "ARGS=-out=/a.conf"), is_rejected)
 
+    def test_stale_lists_are_compared_by_file(self) -> None:
+        finding = Finding("render", "warn", "/a.conf has been stale for 2s: cannot update /a.conf")
+        for before, arguments, is_new in [
+            (Before(faults=["render"], lists=["/a.conf"]), "-out=/a.conf", True),
+            (Before(faults=[], lists=["/a.conf"]), "", True),
+            (Before(faults=[], lists=["/b.conf"]), "-out=/a.conf", False),
+            (Before(faults=["render"], lists=["/b.conf"]), "", False),
+            (Before(faults=[]), "", True),
+            (Before(), "-out=/a.conf", False),
+        ]:
+            with self.subTest(before=before, arguments=arguments):
+                self.assertEqual(verify.is_new_fault(finding, before, arguments), is_new)
+
 
 def is_present(unit: str) -> bool:
     return unit.startswith("present.")
 
 
-def error_of(check: Callable[[], None]) -> Stop | None:
+def error_of(check: Callable[[], object]) -> Stop | None:
     try:
         check()
     except Stop as error:

@@ -18,6 +18,7 @@ class Before:
     faults: list[str] | None = None  # the IDs of doctor's findings, if they are known
     lost_lists: int = 0
     units: list[str] = field(default_factory=list)  # those of serf_units that ran
+    lists: list[str] = field(default_factory=list)  # the files that serf render kept current
 
 
 @dataclass

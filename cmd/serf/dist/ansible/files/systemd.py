@@ -20,6 +20,7 @@ class Status:
     active: str = "inactive"
     detail: str = "dead"  # such as auto-restart
     invocation: str = ""  # which changes with each start
+    restarts: int = 0  # by systemd, after a crash
     is_enabled: bool = False
     is_skipped: bool = False  # a condition in the unit has prevented its last start
     is_finished: bool = False  # it is meant to exit, and has not failed
@@ -49,6 +50,7 @@ def parse_status(output: str) -> Status:
     return Status(name=values["Id"], path=values.get("FragmentPath", ""), load=values["LoadState"],
                   active=values["ActiveState"], detail=values["SubState"],
                   invocation=values.get("InvocationID", ""),
+                  restarts=int(values.get("NRestarts", "0")),
                   is_enabled=values.get("UnitFileState") == "enabled",
                   is_skipped=was_tested and values.get("ConditionResult") == "no",
                   is_finished=values.get("Type") == "oneshot" and values.get("Result") == "success")

@@ -33,7 +33,27 @@ def require_valid(name: str, files: Files) -> None:
     if settings and not files.content(settings):
         raise Stop(f"{name} of serf_units needs {settings}. Add that file to serf_files.")
     require_files(name, status, files)
+    require_definitions(name, files)
+    require_target(name, "\n".join(map(files.text, [path, *units.definitions(name, files)])),
+                   lambda other: find(other, files) is not None)
+    service = require_service(name, status, files)
+    if service:
+        require_definitions(service, files)
 
+
+def require_service(name: str, status: systemd.Status, files: Files,
+                    remedy: str = "Keep the entry.") -> str | None:
+    """Returns the service of a socket or a timer, which systemd misses only when it is due."""
+    service = units.activated_service(name, status, files)
+    if service:
+        if not find(service, files):
+            raise Stop(f"{name} starts {service}, which the host would lack. Keep its file in "
+                       "serf_files, or correct the name.")
+        require_files(service, systemd.status(service), files, remedy)
+    return service
+
+
+def require_definitions(name: str, files: Files) -> None:
     own = units.definitions(name, files)
     for drop_in in own:
         if os.path.dirname(drop_in).endswith(".d") and not drop_in.endswith(".conf"):
@@ -47,7 +67,6 @@ def require_valid(name: str, files: Files) -> None:
         require_clean_report(name, analyze(name), texts, has_unit)
         in_order = sorted(own, key=lambda file: (file.endswith(".conf"), os.path.basename(file)))
         require_environment(name, "\n".join(texts[file] for file in in_order), files)
-    require_target(name, "\n".join([files.text(path), *texts.values()]), has_unit)
 
 
 def require_kept(name: str, files: Files) -> None:
@@ -62,6 +81,7 @@ def require_kept(name: str, files: Files) -> None:
     if settings and files.deletes(settings):
         raise Stop(f"{settings} has left serf_files, but {name} needs it. {remedy}")
     require_files(name, status, files, remedy)
+    require_service(name, status, files, remedy)
 
 
 def require_files(name: str, status: systemd.Status, files: Files,

@@ -29,7 +29,9 @@ def observe(running: Agent | None, listed_units: list[str]) -> Before:
         return Before(units=active)
     findings = running.findings()
     return Before(joined=len(running.alive()) > 1, serving=sorted(running.serving()), units=active,
-                  faults=[f.id for f in faults(findings)], lost_lists=lost_lists(findings))
+                  faults=[f.id for f in faults(findings)], lost_lists=lost_lists(findings),
+                  lists=[f.text[len(sentences.LIST_IS_CURRENT):].rpartition(" ")[0]
+                         for f in findings if f.text.startswith(sentences.LIST_IS_CURRENT)])
 
 
 def lost_lists(findings: list[Finding]) -> int:
@@ -60,6 +62,17 @@ def is_rejected_list(finding: Finding, arguments: str) -> bool:
     cause = rest.partition(": ")[2]
     has_failed = cause.startswith((sentences.RELOAD_FAILS, sentences.WRITE_FAILS))
     return is_stale(finding) and has_failed and file in arguments
+
+
+def is_new_fault(finding: Finding, before: Before, new_lists: str) -> bool:
+    """All lists share one ID, so a stale list is compared by its file."""
+    if is_stale(finding):
+        file = finding.text.partition(sentences.LIST_IS_STALE)[0]
+        if file in before.lists:
+            return True
+        if file in new_lists:
+            return False  # It waits for its first server, as on a new load balancer.
+    return before.faults is not None and finding.id not in before.faults
 
 
 def eventually(test: Callable[[Agent], Result]) -> Result:
@@ -110,7 +123,7 @@ def main(inventory: Inventory, orders: Orders) -> None:
             if is_rejected_list(finding, new_lists):
                 raise Stop("The load balancer does not take its new list, and may fail at its next "
                            "start. Correct the template or the arguments. " + finding.describe())
-            if before.faults is not None and finding.id not in before.faults:
+            if is_new_fault(finding, before, new_lists):
                 raise Stop("Since the change, serf doctor reports " + finding.describe())
         if lost_lists(findings) > before.lost_lists:
             raise Stop("A serf-render@ unit no longer reaches the agent. If rpc_addr or the token "
