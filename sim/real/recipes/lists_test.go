@@ -19,7 +19,7 @@ import (
 func TestPackagedTemplatesAreThoseOfThePage(t *testing.T) {
 	printed, packaged := map[string]string{}, map[string]string{}
 	for _, b := range readPages(t) {
-		if filepath.Ext(b.path) == ".tmpl" && !b.appended {
+		if filepath.Ext(b.path) == ".tmpl" && !b.appended && b.after == "" {
 			printed[filepath.Base(b.path)] = b.text
 		}
 	}
