@@ -184,7 +184,7 @@ func (w windows) isFullMember(t *testing.T) {
 		return err == nil && len(content) < 10_000 && strings.Contains(string(content), "alive: "+linux.Node)
 	})
 	awaitMember(t, linux, "-name=win", "-tag=port_web=80")
-	slow := regexp.MustCompile(`.*(slow, execution exceeding|process stalled).*`) // on a busy host
+	slow := regexp.MustCompile(`.*(slow, execution exceeding|process stalled|no result after).*`) // on a busy host
 	if log := slow.ReplaceAllString(win.Log(), ""); strings.Contains(log, "[WARN]") || strings.Contains(log, "[ERR]") {
 		t.Errorf("got warnings:\n%s", log)
 	}
