@@ -184,7 +184,8 @@ func (w windows) isFullMember(t *testing.T) {
 		return err == nil && len(content) < 10_000 && strings.Contains(string(content), "alive: "+linux.Node)
 	})
 	awaitMember(t, linux, "-name=win", "-tag=port_web=80")
-	slow := regexp.MustCompile(`.*(slow, execution exceeding|process stalled|no result after).*`) // on a busy host
+	// A busy host causes these warnings.
+	slow := regexp.MustCompile(`.*(slow, execution exceeding|process stalled|no result after).*`)
 	if log := slow.ReplaceAllString(win.Log(), ""); strings.Contains(log, "[WARN]") || strings.Contains(log, "[ERR]") {
 		t.Errorf("got warnings:\n%s", log)
 	}
