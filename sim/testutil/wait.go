@@ -7,13 +7,28 @@ import (
 	"serf/sim/real/process"
 )
 
-// eventuallyTimeout leaves room for a busy machine. Tests reach it only when they fail.
-const eventuallyTimeout = 30 * time.Second
+// HangTimeout limits a wait in real time. It is meant to end only a hang, so it leaves room for a
+// machine that gives the test a small fraction of a processor.
+const HangTimeout = 3 * time.Minute
 
-// Eventually polls the condition until it is true, and fails the test after 30 s.
+// Eventually polls the condition until it is true, and fails the test after HangTimeout.
 func Eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	if !process.Poll(eventuallyTimeout, 10*time.Millisecond, condition) {
-		t.Fatalf("not within %v: %s", eventuallyTimeout, what)
+	if !process.Poll(HangTimeout, 10*time.Millisecond, condition) {
+		t.Fatalf("not within %v: %s", HangTimeout, what)
+	}
+}
+
+// LoopLimit returns a function that ends the test as failed if it is called more than limit times:
+//
+//	for count := testutil.LoopLimit(t, 1000); queue.Put(x); count() {
+func LoopLimit(t testing.TB, limit int) (count func()) {
+	iterations := 0
+	return func() {
+		iterations++
+		if iterations > limit {
+			t.Helper()
+			t.Fatalf("the loop has not ended after %d iterations", limit)
+		}
 	}
 }
