@@ -62,7 +62,7 @@ func testCommand(s *site) {
 func testRollingRestart(s *site) {
 	own, webs := s.newHost("own"), s.newWebServers(3)
 	own.sh("mkdir .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
-	addKey, _, _ := strings.Cut(s.printed(signedSection, "echo"), "|")
+	addKey, _, _ := strings.Cut(s.printed(signedSection, "key="), "|")
 	allow(own, addKey, webs...)
 	key := strings.TrimSpace(own.read("/root/.ssh/id_ed25519.pub"))
 	restricted := regexp.MustCompile(`ssh-\S+ AAAA\S+`).ReplaceAllString(s.printed(signedSection, "bob "), key)
