@@ -357,7 +357,7 @@ func TestAgentsOfManualStartWithoutWarnings(t *testing.T) {
 			return a
 		}
 		if !strings.Contains(line, "serf agent ") {
-			shellIn(t, namespace, setup+line)
+			shellIn(t, namespace, setup+strings.TrimSuffix(line, " &&"))
 			continue
 		}
 		if got := shellIn(t, namespace, setup+strings.Replace(line, "serf agent ", "serf agent -validate ", 1)); strings.Contains(got, "Warning") {
