@@ -81,12 +81,12 @@ func (d direct) newSlot(q *queue, s runlink.Script) *slot {
 	return &slot{direct: d, queue: q, script: s, options: d.h.current()}
 }
 
-// isExcluded reports whether an exclusive run keeps q from starting scripts. That run may belong to
-// a handler that a reload has replaced. The caller holds mu.
+// isExcluded reports whether an exclusive run keeps q from starting scripts. A reload may have
+// replaced q, or the handler of that run. The caller holds mu.
 func (h *Handlers) isExcluded(q *queue) bool {
-	return q.exclusive != "" || slices.ContainsFunc(h.removedQueues, func(old *queue) bool {
-		return old.exclusive != "" && q.handler.has("query:"+old.exclusive)
-	})
+	excludes := func(other *queue) bool { return other.exclusive != "" && q.handler.has("query:"+other.exclusive) }
+	return q.exclusive != "" || slices.ContainsFunc(h.removedQueues, excludes) ||
+		(q.isRemoved && slices.ContainsFunc(h.queues, excludes))
 }
 
 // Stop implements runlink.Scripts.

@@ -4,14 +4,18 @@ package handler
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"serf/agent/journal"
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // patience is the timeout of conditions that a correct program fulfils much earlier.
@@ -160,5 +164,19 @@ func (w *world) wantStats(want map[string]uint64) {
 	}
 	if len(got) != len(want) {
 		w.t.Errorf("counters %v, want %v", got, want)
+	}
+}
+
+// newGate returns a shell command that waits until open is called.
+func newGate(t *testing.T) (wait string, open func()) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "gate")
+	testutil.Require(t, syscall.Mkfifo(path, 0o600))
+	fifo, err := os.OpenFile(path, os.O_RDWR, 0)
+	testutil.Require(t, err)
+	t.Cleanup(func() { _ = fifo.Close() })
+	return "read x <" + journal.ShellWord(path), func() {
+		_, err := fifo.WriteString("x\n")
+		testutil.Require(t, err)
 	}
 }
