@@ -51,7 +51,9 @@ func TestHungHandlerDoesNotDelayAgent(t *testing.T) {
 		stream := busy.Subscribe(eventbus.FilterTypes(eventbus.User), events, eventbus.DropNewest)
 
 		sendAll(t, busy, 0, 1)
-		<-started
+		if !ended(started, patience) {
+			t.Fatal("the script does not start")
+		}
 		sendAll(t, busy, 1, events)
 		const dropped = events - queueMax - 1
 		begin := time.Now()
@@ -62,15 +64,17 @@ func TestHungHandlerDoesNotDelayAgent(t *testing.T) {
 		if got := h.Stats()["handler_events_dropped"]; got != dropped {
 			t.Errorf("%d events dropped, want %d", got, dropped)
 		}
+		ctx, stop := context.WithTimeout(t.Context(), patience)
+		defer stop()
 		for line := ""; !strings.Contains(line, "Script 'hang' too slow, queue of 16384 events full, dropping the oldest"); {
-			l, _, err := warnings.Next(t.Context())
+			l, _, err := warnings.Next(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}
 			line = l.Text
 		}
 		for i := range events {
-			if e, err := stream.Next(t.Context()); err != nil || e.Name != fmt.Sprint("event", i) {
+			if e, err := stream.Next(ctx); err != nil || e.Name != fmt.Sprint("event", i) {
 				t.Fatalf("a stream got %q, %v, want event%d", e.Name, err, i)
 			}
 		}
@@ -109,12 +113,12 @@ func startMember(t *testing.T, network *memnet.Network, i byte) (*agent.Agent, *
 func sendAll(t *testing.T, a *agent.Agent, first, end int) {
 	t.Helper()
 	for i := first; i < end; i++ {
-		for {
+		for began := time.Now(); ; {
 			err := a.UserEvent(t.Context(), fmt.Sprint("event", i), nil, false)
 			if err == nil {
 				break
 			}
-			if !errors.Is(err, eventbus.ErrQueueFull) {
+			if !errors.Is(err, eventbus.ErrQueueFull) || time.Since(began) > time.Hour {
 				t.Fatal(err)
 			}
 			<-time.After(time.Second)

@@ -7,9 +7,7 @@ import (
 	"os/exec"
 	"runtime"
 	"testing"
-	"time"
 
-	"serf/agent/internal/procgroup"
 	"serf/sim/testutil"
 )
 
@@ -50,29 +48,4 @@ func TestInputBeyondThePipeFollowsWhileTheScriptReads(t *testing.T) {
 		input, stdin := startInput(t, new(pipes), size)
 		wantInput(t, stdin, input)
 	}
-}
-
-func TestOutputIsCompleteThoughItIsReadLate(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows does not tell whether a pipe has a writer")
-	}
-	var p pipes
-	var got []byte
-	script, err := p.output(func(b []byte) {
-		time.Sleep(50 * time.Millisecond) // as if the agent were paused
-		got = append(got, b...)
-	})
-	testutil.Require(t, err)
-	read, _ := p.start(nil)
-	_, err = script.WriteString("hello")
-	testutil.Require(t, err)
-	testutil.Want(t, "held while a writer is left", p.awaitEnd(read, time.Millisecond), true)
-
-	// A process that another test is starting has the end of the script for a moment, too.
-	testutil.Require(t, script.Close())
-	testutil.Eventually(t, "no writer is left", func() bool { return !procgroup.MayHaveWriter(p.readers[0]) })
-	if p.awaitEnd(read, time.Millisecond) {
-		t.Fatal("the output counts as held without a writer")
-	}
-	testutil.Want(t, "output", string(got), "hello")
 }

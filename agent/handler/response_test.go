@@ -6,9 +6,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 func TestOutputIsSentAsResponse(t *testing.T) {
@@ -42,7 +44,7 @@ func TestOutputIsSentAsResponse(t *testing.T) {
 
 func TestFirstHandlerWithOutputResponds(t *testing.T) {
 	w := start(t, Options{}, "true", "sleep 0.3; echo first; exit 0", "echo second", "exit 1")
-	w.sendQuery("uptime", "")
+	w.Handle(eventbus.Event{Type: eventbus.Query, Name: "uptime", Deadline: time.Now().Add(2 * patience)})
 	w.closeAndWait()
 	if got := w.response(); got != "first\n" {
 		t.Errorf("answer %q", got)
@@ -54,24 +56,23 @@ func TestFirstHandlerWithOutputResponds(t *testing.T) {
 }
 
 func TestHungHandlerDoesNotPreventResponse(t *testing.T) {
-	w := start(t, Options{}, "sleep 1000", "query=echo up")
-	w.sendUserEvents("x") // hangs in the first script
-	w.Handle(eventbus.Event{Type: eventbus.Query, Name: "q", Deadline: time.Now().Add(time.Second)})
-	w.waitForLog("Event 'query' script output: up")
-	w.closeNow()
-	if got := w.response(); got != "up\n" {
-		t.Errorf("answer %q", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := startTimeline(t, Options{}, "never", "query=1ms")
+		w.sendUserEvents("x") // hangs in the first script
+		w.sendQuery("q", "")
+		time.Sleep(time.Minute - 1)
+		testutil.Want(t, "response before the deadline", w.response(), "1ms")
+	})
 }
 
 func TestHungHandlerDelaysResponseForHalfTheTimeout(t *testing.T) {
-	w := start(t, Options{}, "sleep 1000", "echo up")
-	w.Handle(eventbus.Event{Type: eventbus.Query, Name: "q", Deadline: time.Now().Add(time.Second)})
-	w.waitForLog("Event 'query' script output: up")
-	w.closeNow()
-	if got := w.response(); got != "up\n" {
-		t.Errorf("answer %q", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w, l := startTimeline(t, Options{}, "never", "1ms")
+		w.sendQuery("q", "")
+		time.Sleep(time.Minute - 1)
+		l.want(t, "0s q never begins", "30s q 1ms begins", "30.001s q 1ms ends")
+		testutil.Want(t, "response before the deadline", w.response(), "1ms")
+	})
 }
 
 // limitResponses rejects responses that exceed n bytes together with a header of 20 bytes.

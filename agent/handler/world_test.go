@@ -19,7 +19,7 @@ import (
 )
 
 // patience is the timeout of conditions that a correct program fulfils much earlier.
-const patience = 30 * time.Second
+const patience = testutil.HangTimeout
 
 // world contains Handlers with their log, and a member that records the responses to queries.
 type world struct {
@@ -56,11 +56,12 @@ func (w *world) set(o Options, specs ...string) {
 	w.Set(handlers, o)
 }
 
-// closeNow closes the handlers without waiting for their scripts.
+// closeNow closes the handlers and kills their scripts.
 func (w *world) closeNow() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	w.Close(ctx)
+	w.closeAndWait() // Close waits only some seconds for a killed script
 }
 
 // closeAndWait closes the handlers and waits for their scripts.
@@ -91,8 +92,7 @@ func (w *world) Respond(_ context.Context, _ eventbus.QueryID, payload []byte) e
 	return nil
 }
 
-// response returns the response that was sent, or "" if there was none. The handlers must be
-// closed.
+// response returns the response that was sent, or "" if there was none.
 func (w *world) response() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
