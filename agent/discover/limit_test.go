@@ -9,13 +9,14 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
-// openSender returns a socket with the port of multicast DNS and its own loopback address.
-func openSender(t *testing.T, host string) *net.UDPConn {
+// openSender returns a socket with its own loopback address, and with the port of to, which stands
+// for that of multicast DNS. A program such as Avahi may have the real port.
+func openSender(t *testing.T, host string, to netip.AddrPort) *net.UDPConn {
 	t.Helper()
-	conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.ParseIP(host), Port: port})
+	conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.ParseIP(host), Port: int(to.Port())})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,12 +28,24 @@ func openSender(t *testing.T, host string) *net.UDPConn {
 func newQuerySocket(t *testing.T) (querySocket, netip.AddrPort) {
 	t.Helper()
 	conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 77, 53, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.NeedFeature(t, "loopback addresses besides 127.0.0.1", err)
+	t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.SetReadBuffer(4 << 20)
 	to := conn.LocalAddr().(*net.UDPAddr).AddrPort()
 	return querySocket{family: family{group: to}, conn: conn}, to
+}
+
+// readPackets reads from m until n packets are queued or counted, and returns the queue.
+func (w *world) readPackets(t *testing.T, m querySocket, n uint64) <-chan answer {
+	t.Helper()
+	out := w.readAll([]querySocket{m})
+	testutil.Eventually(t, "all packets are read", func() bool {
+		s := w.Stats()
+		return uint64(len(out))+s.PacketsPort+s.PacketsSource+s.PacketsMalformed+s.PacketsDropped >= n
+	})
+	_ = m.conn.Close()
+	w.wg.Wait()
+	return out
 }
 
 // partialAnswer returns a response that names an instance without its other records.
@@ -46,15 +59,14 @@ func TestPacketsOfOneSourceAreBounded(t *testing.T) {
 	w := newWorld(t)
 	m, to := newQuerySocket(t)
 	for host, packets := range map[string]int{"127.77.53.2": sourcePacketsMax + 5, "127.77.53.3": 3} {
-		s := openSender(t, host)
+		s := openSender(t, host, to)
 		for range packets {
 			if _, err := s.WriteToUDPAddrPort(partialAnswer(t, 1), to); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	out := make(chan answer, answersMax)
-	w.readAnswers(m, out)
+	out := w.readPackets(t, m, sourcePacketsMax+5+3)
 	by := make(map[string]int)
 	for len(out) > 0 {
 		by[(<-out).source.String()]++
@@ -70,25 +82,23 @@ func TestWaitingResponsesAreBounded(t *testing.T) {
 	m, to := newQuerySocket(t)
 	const sources, each = 5, sourcePacketsMax
 	for i := range sources {
-		s := openSender(t, fmt.Sprintf("127.77.53.%d", 10+i))
+		s := openSender(t, fmt.Sprintf("127.77.53.%d", 10+i), to)
 		for range each {
 			if _, err := s.WriteToUDPAddrPort(partialAnswer(t, 1), to); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	out := w.readAll([]querySocket{m})
-	if !process.Poll(30*time.Second, time.Millisecond, func() bool { return w.Stats().PacketsDropped == sources*each-answersMax }) || len(out) != answersMax {
+	out := w.readPackets(t, m, sources*each)
+	if w.Stats().PacketsDropped != sources*each-answersMax || len(out) != answersMax {
 		t.Errorf("%d answers wait, %d were dropped", len(out), w.Stats().PacketsDropped)
-	}
-	for range out {
 	}
 }
 
 func TestTooLongResponsesAreDropped(t *testing.T) {
 	w := newWorld(t)
 	m, to := newQuerySocket(t)
-	s := openSender(t, "127.77.53.20")
+	s := openSender(t, "127.77.53.20", to)
 	for _, bytes := range []int{messageBytesMax, messageBytesMax + 1} {
 		b := partialAnswer(t, 1)
 		name := dnsmessage.MustNewName("x.")
@@ -110,8 +120,7 @@ func TestTooLongResponsesAreDropped(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	out := make(chan answer, answersMax)
-	w.readAnswers(m, out)
+	out := w.readPackets(t, m, 2)
 	if len(out) != 1 || w.Stats().PacketsMalformed != 1 {
 		t.Errorf("%d messages were taken, %d malformed, want one of each", len(out), w.Stats().PacketsMalformed)
 	}
@@ -120,7 +129,6 @@ func TestTooLongResponsesAreDropped(t *testing.T) {
 func TestFollowUpQueriesAreBounded(t *testing.T) {
 	w := newWorld(t)
 	m, _ := newQuerySocket(t)
-	defer m.conn.Close()
 	r := newPollState(w.Discovery, &w.history)
 	for i := range followUpsMax + 7 {
 		list, err := w.service.parse(partialAnswer(t, i))
@@ -165,14 +173,13 @@ func TestQueriesAboveLimitAreCounted(t *testing.T) {
 	}
 	defer s.Close()
 	text := ask(t, w.service.name, dnsmessage.TypePTR)
-	if !process.Poll(30*time.Second, time.Millisecond, func() bool {
-		for w.limit.allow(time.Now()) {
+	testutil.Eventually(t, "a query exceeds the limit", func() bool {
+		for range answersPerSecondMax {
+			w.limit.allow(time.Now())
 		}
 		_, _ = s.WriteToUDPAddrPort(text, to) // may be lost
 		return w.Stats().AnswersLimit > 0
-	}) {
-		t.Error("no query exceeded the limit")
-	}
+	})
 	_ = m.conn.Close()
 	<-done
 }

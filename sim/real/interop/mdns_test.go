@@ -111,6 +111,50 @@ func TestDiscoveryUsesAllInterfaces(t *testing.T) {
 	})
 }
 
+// TestDiscoveryUsesTheAnnouncedInterface gives two hosts an interface that looks like that of a
+// container: it has a link-local address, or follows many bridges.
+func TestDiscoveryUsesTheAnnouncedInterface(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		prefix  string
+		bridges int
+	}{
+		"link-local":               {"169.254.3.", 0},
+		"link-local with a bridge": {"169.254.3.", 1},
+		"after many bridges":       {"10.91.0.", 17},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := startWithBridges(t, tt.prefix, tt.bridges)
+			awaitMembers(t, all, map[string]string{"n1": "alive", "n2": "alive"})
+		})
+	}
+}
+
+func TestDiscoveryUsesOnlyAConfiguredInterface(t *testing.T) {
+	t.Parallel()
+	n2 := startWithBridges(t, "169.254.3.", 1, "-mdns-iface=docker0")[1]
+	n2.AwaitLog(t, "No new hosts found (0 responded)")
+	awaitMembers(t, []*agent{n2}, map[string]string{"n2": "alive"})
+}
+
+// startWithBridges starts two agents with -discover. Each host has bridges that lead nowhere, and
+// then the interface eth0, whose address begins with prefix.
+func startWithBridges(t *testing.T, prefix string, bridges int, args ...string) (all []*agent) {
+	t.Helper()
+	l := process.NewNetwork(t)
+	for _, n := range []string{"1", "2"} {
+		h := process.NewHost(t)
+		for i := range bridges {
+			h.IP(fmt.Sprintf("link add docker%d up type bridge", i), fmt.Sprintf("addr add 172.17.%d.1/24 dev docker%[1]d", i))
+		}
+		h.Addr = prefix + n
+		l.Plug(h, "eth0", h.Addr+"/16")
+		all = append(all, startOn(t, ours, h, "n"+n, 7946, append([]string{"-discover=x", "-bind=" + h.Addr}, args...)...))
+	}
+	return all
+}
+
 // TestDiscoveryLeavesUnicastPacketsToOthers starts two agents on hosts with a program such as
 // Avahi, which listens on all addresses.
 func TestDiscoveryLeavesUnicastPacketsToOthers(t *testing.T) {
