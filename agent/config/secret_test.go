@@ -116,6 +116,22 @@ func TestCreatedKeyringIsLoaded(t *testing.T) {
 	}
 }
 
+func TestKeyFileMustRemainWhileItIsConfigured(t *testing.T) {
+	dir := files(t, map[string]string{"keyring": `["MDEyMzQ1Njc4OWFiY2RlZg=="]`})
+	c := Config{KeyringFile: filepath.Join(dir, "keyring"), EncryptKeyFile: filepath.Join(dir, "deleted")}
+	s := Secrets{Env: environment("", "")}
+	if _, err := s.Fill(&c); !strings.Contains(errText(err), "failed to read 'encrypt_key_file'") {
+		t.Errorf("with the setting: got %v, want an error about the key file", err)
+	}
+	c.EncryptKeyFile = ""
+	if _, err := s.Fill(&c); err != nil {
+		t.Fatal(err)
+	}
+	if keys, _, err := c.LoadKeys(nil); err != nil || len(keys) != 1 {
+		t.Errorf("without the setting: got %q, %v, want the key of the keyring", keys, err)
+	}
+}
+
 func TestEmptySecretsAreNotReported(t *testing.T) {
 	for _, k := range keys {
 		if !k.secret {
