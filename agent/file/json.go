@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -76,8 +77,10 @@ func syntaxCause(before, rest []byte, at place) string {
 		return "write : between a key and its value"
 	case at == afterValue && continuesWord(before, r):
 		return quotationMarks // for example 10.0.0.1, 30s or 0600
-	case at == afterValue:
+	case at == afterValue && lacksComma(before, rest):
 		return "a comma is missing before this"
+	case at == afterValue:
+		return ""
 	case at == beforeKey:
 		return quotationMarks
 	case !bytes.ContainsAny(before, "{["):
@@ -91,6 +94,21 @@ func syntaxCause(before, rest []byte, at place) string {
 }
 
 const quotationMarks = `texts need quotation marks, as in "text"`
+
+// lacksComma reports whether rest begins with a key or a value that would be valid after a comma.
+// A comma does not repair a wrong bracket, or the inner quotation marks of "echo "$X"".
+func lacksComma(before, rest []byte) bool {
+	next := syntaxScanner{text: rest}
+	if !next.token() {
+		return false
+	}
+	offset, _, _ := findSyntaxError(slices.Concat(before, []byte(","), rest))
+	validBytes := offset - len(before) - len(",")
+	if bytes.HasSuffix(before, []byte(`"`)) {
+		return validBytes > next.offset // the 5 in "sleep "5"" is valid, but the next byte is not
+	}
+	return validBytes >= next.offset
+}
 
 // isInvisible reports whether r cannot be seen, and is not white space for JSON. The line end after
 // an incomplete word, such as "nul", is an error, but removing it would not help.

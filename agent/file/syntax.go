@@ -37,18 +37,18 @@ const (
 // syntaxScanner reads JSON. A method that returns false stops at the byte that it cannot read.
 type syntaxScanner struct {
 	text    []byte
-	offset  int      // of the next byte
-	place   place    // of the next byte
-	closers []string // the } or ] of each open object or array
+	offset  int    // of the next byte
+	place   place  // of the next byte
+	closers []byte // the } or ] of each open object or array
 }
 
 // token reads what s.place expects.
 func (s *syntaxScanner) token() bool {
 	switch {
 	case s.place == inValue && s.accept("{"):
-		s.open("}")
+		s.open('}')
 	case s.place == inValue && s.accept("["):
-		s.open("]")
+		s.open(']')
 	case s.place == inValue && s.scalar():
 		s.endValue()
 	case s.place == beforeKey && s.accept(`"`) && s.restOfString():
@@ -57,7 +57,7 @@ func (s *syntaxScanner) token() bool {
 		s.place = inValue
 	case s.place == afterValue && s.accept(","):
 		s.beginElement()
-	case s.place == afterValue && s.accept(s.closers[len(s.closers)-1]):
+	case s.place == afterValue && s.accept(string(s.closers[len(s.closers)-1])):
 		s.closers = s.closers[:len(s.closers)-1]
 		s.endValue()
 	default:
@@ -67,9 +67,9 @@ func (s *syntaxScanner) token() bool {
 }
 
 // open continues after the first byte of an object or an array.
-func (s *syntaxScanner) open(closer string) {
+func (s *syntaxScanner) open(closer byte) {
 	s.acceptAll(jsonSpace)
-	if s.accept(closer) {
+	if s.accept(string(closer)) {
 		s.endValue()
 		return
 	}
@@ -79,7 +79,7 @@ func (s *syntaxScanner) open(closer string) {
 
 func (s *syntaxScanner) beginElement() {
 	s.place = inValue
-	if s.closers[len(s.closers)-1] == "}" {
+	if s.closers[len(s.closers)-1] == '}' {
 		s.place = beforeKey
 	}
 }
