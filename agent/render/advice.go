@@ -178,10 +178,10 @@ func tagAdvice(service string) string {
 	return fmt.Sprintf("; if %q is a tag, write service %q, and add -tag=KEY=%s", service[:i], service[i+1:], toWord(service[:i]))
 }
 
-// emptyListAdvice says how to write a file although a service has no server. Many programs
-// reject an empty list.
+// emptyListAdvice says how to get a file if a service has no server. On a new site, the template
+// needs no change. The {{else}} is for the many programs that reject an empty list.
 func emptyListAdvice(service string) string {
-	return "if the list may be empty, write " + optionalCall(service) +
+	return "start a server, or release the first version; only if the list is meant to be empty at times, write " + optionalCall(service) +
 		" and give its range an {{else}}, such as {{else}}server " + standIn + "; for nginx"
 }
 

@@ -109,7 +109,8 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			s := newSiteWithCheck(w, "test -e", "-tag=lists_http="+listFile)
 			s.awaitMembers(2, "-tag=down_http=80")
 			s.render()
-			w.diagnoseQuickly(s.lb, "^warn render: no server of http is up", "^warn render: .* has no server yet", "^warn service: ")
+			w.diagnoseQuickly(s.lb, "^warn render: no server of http is up", "^warn service: ",
+				`^warn render: .* has no server yet.* release the first version; only if .* write service "http" "optional".* for nginx`)
 			w.follow("release a version that works, or repair the service")
 			s.release("v1", 0, released)
 			s.awaitMembers(2, "-tag=port_http=80")
