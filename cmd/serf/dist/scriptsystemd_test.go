@@ -3,6 +3,7 @@
 package dist
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -127,4 +128,64 @@ func TestScriptNeverDeletesWhatIsMounted(t *testing.T) {
 	h.run("umount /srv/releases/.partial.*/*")
 	testutil.Want(t, "output after the unmounts", strings.Contains(h.run(installs("v7")), "clean-up"), false)
 	h.run(hasUploads + "; ! ls /srv/releases/.partial.*")
+}
+
+func TestScriptRejectsAUnitInTheEarlierFolder(t *testing.T) {
+	h := newShopHost(t, "StartLimitIntervalSec=0")
+	setFolder := func(folder string) {
+		h.run("sed -i 's|^FOLDER=.*|FOLDER=" + folder + "|' /etc/serf/apps/http.conf")
+	}
+	setUnit := func(lines string) {
+		h.run("install -D -m 644 /dev/stdin /etc/systemd/system/shop.service.d/a.conf <<'END'\n" +
+			"[Service]\nExecStart=\n" + lines + "\nEND\nsystemctl daemon-reload")
+	}
+	serves := func(version string) {
+		t.Helper()
+		h.run(installs(version))
+		h.waitFor("grep " + version + " /run/shop/shop")
+	}
+	serves("v1")
+	setFolder("/srv/new shop")
+	for _, lines := range []string{
+		"ExecStart=/srv/current/shop",
+		"ExecStart=/bin/sh /srv/current/shop",
+		"ExecStart=/bin/sh -c 'cd /srv/current && exec ./shop'",
+		"ExecStart=/bin/sh shop\nWorkingDirectory=/srv/current",
+		"ExecStart=/bin/sh shop\nWorkingDirectory=-/srv/current/",
+		"ExecStart=/usr/bin/env shop\nEnvironment=A=b PATH=/bin:/srv/current C=d",
+	} {
+		setUnit(lines)
+		h.wants(h.run("! "+installs("v2")), "shop runs /srv/current, but /etc/serf/apps/http.conf installs to /srv/new shop/current")
+	}
+	h.run("grep v1 /run/shop/shop; test ! -e '/srv/new shop'")
+
+	// Each of these units serves the new folder, although it names the earlier one.
+	const stale = "\nEnvironment=OLD=/srv/current"
+	h.run(`ln -s '/srv/new shop/current' /opt/app; echo 'exec /opt/app/shop' >/opt/wrapper`)
+	for i, lines := range []string{
+		`ExecStart="/srv/new shop/current/shop"` + stale,
+		`ExecStart=/bin/sh "/srv/new shop/current/shop"` + stale,
+		"ExecStart=/opt/app/shop" + stale,
+		"ExecStart=/srv/current/shop\nBindPaths=\"/srv/new shop\":/srv",
+		"ExecStart=/bin/sh /opt/wrapper /srv/current.log /srv/current-old",
+	} {
+		setUnit(lines)
+		serves(fmt.Sprint("v", i+2))
+	}
+	setUnit("ExecStart=/srv/current/shop")
+	h.run("ln -sfnT 'new shop/current' /srv/current")
+	serves("v1")
+	h.run("mkdir /opt/mount; mount --bind '/srv/new shop' /opt/mount")
+	setUnit("ExecStart=/opt/mount/current/shop")
+	serves("v2")
+
+	// Only the operator knows what a wrapper runs.
+	setFolder("/srv/third")
+	h.run("ln -sfnT /srv/third/current /opt/app")
+	setUnit("ExecStart=/bin/sh /opt/wrapper\nWorkingDirectory=/srv/new shop/current")
+	h.wants(h.run("! "+installs("v3")), "delete /srv/new shop/releases/.service")
+	h.run("rm '/srv/new shop/releases/.service'")
+	serves("v3")
+	h.run("ln -s api '/srv/new shop/releases/.service'")
+	serves("v4")
 }
