@@ -84,7 +84,7 @@ type Command struct {
 	words   []string // quoted
 }
 
-// serf returns the start of a command line.
+// serf returns the start of a command line for another host.
 func serf(purpose Purpose, subcommand string) Command {
 	return Command{purpose, []string{"serf", subcommand}}
 }

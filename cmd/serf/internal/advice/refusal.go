@@ -21,7 +21,7 @@ var (
 
 // GuessHints returns the hints for a Version that is one of Guesses.
 func (r Release) GuessHints() []Line {
-	instead := linef("see %s", serf(ShowHelp, "release").option("-h"))
+	instead := linef("see %s", r.local(ShowHelp, "release").option("-h"))
 	switch {
 	case slices.Contains(guessesForStop, r.Version):
 		instead = linef("to stop a rollout, use -stop instead of a version")
