@@ -3,6 +3,7 @@
 package playbook
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -53,6 +54,29 @@ func TestUnitIsEnabledAlwaysAndStartedOnce(t *testing.T) {
 		s.write("host_vars/web1.yml", "serf_units: [nginx.service]")
 		s.rejects("", "nginx.service of serf_units is masked")
 	})
+}
+
+func TestNoteForAChangedSocketWorks(t *testing.T) {
+	s := newSite(t, "lb1", "web1", "web2")
+	const web = "web1 web2"
+	const service = `[Service]
+ExecStart=/usr/bin/node -e "require('http').createServer((q, r) => r.end('served')).listen({fd: 3})"`
+	s.put("web1", "/etc/systemd/system/b.service", service)
+	s.put("web2", "/etc/systemd/system/b.service", "[Unit]\nRequires=a.socket\n"+service)
+	s.write("a.socket", "[Socket]\nListenStream=127.0.0.1:8000\nService=b.service\n[Install]\nWantedBy=sockets.target\n")
+	for host := range strings.FieldsSeq(web) {
+		s.write("host_vars/"+host+".yml", "serf_units: [a.socket]\n"+
+			file("dest: /etc/systemd/system/a.socket, owner: root, mode: '0644', src: a.socket"))
+	}
+	s.play("")
+	s.on(web, "curl -sS -m 60 127.0.0.1:8000 | grep served")
+
+	s.editFile("a.socket", "127.0.0.1:8000", "8000")
+	output := s.play("")
+	s.lacks(output, "release the wanted version again")
+	s.on(web, regexp.MustCompile(`sudo systemctl restart a\.socket[^"]*`).FindString(output))
+	const serves = "curl -sS -m 60 $(hostname):8000 | grep served"
+	s.on(web, serves+"; systemctl restart b; "+serves)
 }
 
 func TestHarmlessMistakesDoNotStopARun(t *testing.T) {

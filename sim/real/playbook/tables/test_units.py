@@ -102,6 +102,20 @@ class Changes(unittest.TestCase):
         self.assertRegex("\n".join(changes.describe()),
                          "^enable a.x\nstart b.x\nrestart c.x\nNOTE: d.x.*\nNOTE: e.x")
 
+    def test_the_note_fits_the_kind_of_unit(self) -> None:
+        for name, state, accept, ending in [
+            ("a.service", "active", "", "release the wanted version again now."),
+            ("a.socket", "active", "no", "sudo systemctl restart a.socket b.service"),
+            ("a.socket", "active", "yes", "sudo systemctl restart a.socket"),
+            ("a.socket", "inactive", "no", "only after its next start."),
+            ("a.timer", "active", "", "needs no restart for a new schedule."),
+        ]:
+            with self.subTest(name=name, state=state, accept=accept):
+                status = systemd.parse_status(f"Id={name}\nLoadState=loaded\nActiveState={state}\n"
+                                              f"SubState=\nAccept={accept}\nTriggers=b.service")
+                changes = units.compare({name: status}, State(units={name: "earlier"}), files())
+                self.assertRegex(changes.describe()[-1], ending + "$")
+
     def test_a_restored_template_restarts_again(self) -> None:
         stored = started(RENDER)
         changes = units.compare({RENDER: RUNNING}, stored, files("/none/tmpl"))

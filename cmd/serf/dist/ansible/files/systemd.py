@@ -24,6 +24,7 @@ class Status:
     is_enabled: bool = False
     is_skipped: bool = False  # a condition in the unit has prevented its last start
     is_finished: bool = False  # it is meant to exit, and has not failed
+    triggers: str = ""  # the service of a socket, unless each connection gets its own
 
     @property
     def is_stopped(self) -> bool:
@@ -51,6 +52,7 @@ def parse_status(output: str) -> Status:
                   active=values["ActiveState"], detail=values["SubState"],
                   invocation=values.get("InvocationID", ""),
                   restarts=int(values.get("NRestarts", "0")),
+                  triggers=values.get("Triggers", "") if values.get("Accept") == "no" else "",
                   is_enabled=values.get("UnitFileState") == "enabled",
                   is_skipped=was_tested and values.get("ConditionResult") == "no",
                   is_finished=values.get("Type") == "oneshot" and values.get("Result") == "success")
