@@ -41,11 +41,25 @@ func (s *site) release(arguments string) (string, error) {
 	return string(output), err
 }
 
-func (s *site) mustRelease(arguments string) {
+func (s *site) mustRelease(arguments string) string {
 	s.t.Helper()
-	if output, err := s.release(arguments); err != nil {
+	output, err := s.release(arguments)
+	if err != nil {
 		s.t.Fatalf("release %s: %v\n%s", arguments, err, output)
 	}
+	return output
+}
+
+// releaseAndRollBack releases v2, and runs the printed rollback without any program in PATH.
+func (s *site) releaseAndRollBack() {
+	s.t.Helper()
+	var output string
+	s.losesNoRequest(func() { output = s.mustRelease("v2") })
+	s.wantsPage("lb1", "v2")
+	_, rest, _ := strings.Cut(output, "To roll back: ")
+	command, _, _ := strings.Cut(rest, "\n")
+	s.losesNoRequest(func() { s.wants(s.local("PATH=/none; "+command), "Serving now: v1 on web1, web2") })
+	s.wantsPage("lb1", "v1")
 }
 
 // wantsPage waits until a load balancer serves a version under the name of the example's site.
@@ -92,6 +106,19 @@ func TestExampleFollowsItsFiles(t *testing.T) {
 		s.rejects("", "/etc/ssl/site.pem has left serf_files, but serf-render@nginx.service needs it")
 		s.edit("# "+entry, entry)
 	})
+	s.step("a wrong certificate", func(s *site) {
+		for _, mistake := range []struct{ printKey, flags string }{
+			{"true", "--check"},
+			{"openssl genpkey -algorithm ec -pkeyopt ec_paramgen_curve:P-256", "--diff -vvv"},
+			{"openssl genpkey -algorithm rsa", ""},
+			{"openssl pkey -in key.pem -aes256 -passout pass:phrase", ""},
+		} {
+			s.local("{ cat crt.pem; " + mistake.printKey + "; } >site.pem")
+			s.rejects(mistake.flags, "No host was changed", "/etc/ssl/site.pem in serf_files", "status 1", "load_cert_chain")
+		}
+		s.wantsSecret("PRIVATE KEY")
+		s.on("lb1", "nginx -t")
+	})
 	s.step("a renewed certificate", func(s *site) {
 		s.local(`openssl req -x509 -key key.pem -subj /CN=www.example.com -out crt.pem; cat crt.pem key.pem >site.pem`)
 		s.play("")
@@ -109,12 +136,7 @@ func TestExampleFollowsItsFiles(t *testing.T) {
 		s.mustRelease("v1")
 		s.on("web1 web2", "grep -a -e --new /proc/$(systemctl show -P MainPID shop)/cmdline")
 	})
-	s.step("release and roll back", func(s *site) {
-		s.losesNoRequest(func() { s.mustRelease("v2") })
-		s.wantsPage("lb1", "v2")
-		s.mustRelease("v1")
-		s.wantsPage("lb1", "v1")
-	})
+	s.step("release and roll back", (*site).releaseAndRollBack)
 	s.step("only the enabled units start again", func(s *site) {
 		const restart = `units=$(cd /etc/systemd/system/multi-user.target.wants; ls -d serf* shop* nginx* 2>/dev/null || true)
 			systemctl stop serf 'serf-render@*' 'shop*' nginx; systemctl start $units`
@@ -135,7 +157,8 @@ func TestExampleSparesOtherSites(t *testing.T) {
 	const good, bad = "client_max_body_size 100m;", "client_max_bodysize 100m;"
 	s.step("nginx rejects the template on a new load balancer", func(s *site) {
 		s.editFile("nginx.tmpl", good, bad)
-		s.keeps("lb1", func() { s.fails("", "does not take its new list") })
+		s.keeps("lb1", func() { s.fails("", "does not take its new list", "certificates", "sudo nginx -t") })
+		s.wants(s.on("lb2", "! sudo nginx -t"), "client_max_bodysize")
 		s.editFile("nginx.tmpl", bad, good)
 		s.keepsUnits("lb1 lb2", func() { s.losesNoRequest(func() { s.play("") }) })
 		s.wantsPage("lb2", "v1")

@@ -15,6 +15,7 @@ import host
 import sentences
 import state
 import unitcheck
+import validator
 from data import Settings
 from difference import Difference
 from files import PATH, named_paths
@@ -30,6 +31,8 @@ def run(plan: Difference) -> tuple[str | None, Settings]:
         require_named_files(plan)
         copy_files(plan)
         require_valid_system_files(plan.wanted.files)
+        for path, command in plan.wanted.validators.items():
+            validator.require_valid(path, command, TRIAL + path)
         for name in plan.wanted.units:
             unitcheck.require_valid(name, plan.files)
         for name in sorted(set(state.load().enabled_units) - set(plan.wanted.units)):

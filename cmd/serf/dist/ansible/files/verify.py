@@ -122,8 +122,10 @@ def main(inventory: Inventory, orders: Orders) -> None:
             # A new load balancer has no earlier findings to compare with.
             if is_rejected_list(finding, new_lists):
                 raise Stop("The load balancer does not take its new list, and may fail at its next "
-                           "start. If it is not running, start it. Otherwise correct the template "
-                           "or the arguments. " + finding.describe())
+                           "start. If it is not running, start it. Otherwise correct the template, "
+                           "its certificates or the arguments. The reason is in the load "
+                           "balancer's log; for nginx, run sudo nginx -t on the host. "
+                           + finding.describe())
             if is_new_fault(finding, before, new_lists):
                 raise Stop("Since the change, serf doctor reports " + finding.describe())
         if lost_lists(findings) > before.lost_lists:
