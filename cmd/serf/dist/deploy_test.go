@@ -57,8 +57,18 @@ func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
 // If another program had the port, the commands of a CI job could reach another cluster.
 func TestTunnelOfTheManualFailsIfItsPortIsTaken(t *testing.T) {
 	t.Parallel()
-	tunnel := strings.TrimSpace(testutil.ManualExample(t, "../../../docs/security.md", "ssh ")) + " >/root/ssh.log 2>&1"
+	for page, calls := range map[string]string{"security.md": "", "ansible.md": "release\n"} {
+		t.Run(page, func(t *testing.T) { testTunnel(t, testutil.ManualExample(t, "../../../docs/"+page, "ssh "), calls) })
+	}
+}
+
+// testTunnel runs a block as a terminal does, which goes on after a failure. calls has the
+// subcommands of bin/serf that the block runs through an open tunnel.
+func testTunnel(t *testing.T, block, calls string) {
+	const tunnel = "(cd /root; sh block >ssh.log 2>&1)"
 	h := newHost(t)
+	h.run(`cd /root; touch calls; printf '#!/bin/sh\necho $1 >>calls\n' | install -D /dev/stdin bin/serf
+		cat >block <<'END'` + "\n" + block + "END")
 	h.run("dpkg --purge serf; " + install + `; cp /etc/serf/serf.json.example /etc/serf/serf.json; systemctl start serf
 		echo 127.0.0.1 lb1 >>/etc/hosts; rm -rf /root/.ssh; mkdir -p /run/sshd /root/.ssh; cd /root/.ssh
 		ssh-keygen -q -t ed25519 -N '' -f id_ed25519; cp id_ed25519.pub authorized_keys
@@ -68,4 +78,5 @@ func TestTunnelOfTheManualFailsIfItsPortIsTaken(t *testing.T) {
 	h.wants(h.run("if "+tunnel+"; then exit 1; fi; cat /root/ssh.log"), "Address already in use")
 	h.run("systemctl stop serf; " + tunnel)
 	h.wants(h.run("if "+tunnel+"; then exit 1; fi; cat /root/ssh.log"), "Address already in use")
+	testutil.Want(t, "calls of bin/serf", h.run("cat /root/calls"), calls)
 }
