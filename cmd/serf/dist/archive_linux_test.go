@@ -51,7 +51,7 @@ func TestScriptRetriesOnlyATemporaryError(t *testing.T) {
 func TestScriptNamesWhatTheStoreSentInsteadOfAnArchive(t *testing.T) {
 	s := newServer(t)
 	s.publish([]byte("<html>"))
-	s.wantFailure("http", "v1", "cannot unpack v1 (the store sent status 200 and text/html);")
+	s.wantFailure("http", "v1", "cannot unpack v1 (the download server sent status 200 and text/html);")
 	s.respond.Store(new(func(w http.ResponseWriter) { w.WriteHeader(http.StatusMovedPermanently) }))
 	s.wantFailure("http", "v1", "status 301 and no type")
 	s.publish(s.archive("g", "f", "e", "d", "c", "b"))
