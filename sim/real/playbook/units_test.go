@@ -74,7 +74,7 @@ ExecStart=/usr/bin/node -e "require('http').createServer((q, r) => r.end('served
 	s.editFile("a.socket", "127.0.0.1:8000", "8000")
 	output := s.play("")
 	s.lacks(output, "release the wanted version again")
-	s.on(web, regexp.MustCompile(`sudo systemctl restart a\.socket[^"]*`).FindString(output))
+	s.on(web, regexp.MustCompile(`sudo systemctl stop a\.socket[^"]*`).FindString(output))
 	const serves = "curl -sS -m 60 $(hostname):8000 | grep served"
 	s.on(web, serves+"; systemctl restart b; "+serves)
 }

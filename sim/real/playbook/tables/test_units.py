@@ -105,8 +105,8 @@ class Changes(unittest.TestCase):
     def test_the_note_fits_the_kind_of_unit(self) -> None:
         for name, state, accept, ending in [
             ("a.service", "active", "", "release the wanted version again now."),
-            ("a.socket", "active", "no", "sudo systemctl restart a.socket b.service"),
-            ("a.socket", "active", "yes", "sudo systemctl restart a.socket"),
+            ("a.socket", "active", "no", "stop a.socket b.service && .* start a.socket"),
+            ("a.socket", "active", "yes", "stop a.socket && sudo systemctl start a.socket"),
             ("a.socket", "inactive", "no", "only after its next start."),
             ("a.timer", "active", "", "needs no restart for a new schedule."),
         ]:
