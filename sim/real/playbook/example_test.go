@@ -50,7 +50,7 @@ func (s *site) mustRelease(arguments string) string {
 	return output
 }
 
-// releaseAndRollBack releases v2, and runs the printed rollback without any program in PATH.
+// releaseAndRollBack releases v2, and runs the printed rollback as a user who has only bin/serf.
 func (s *site) releaseAndRollBack() {
 	s.t.Helper()
 	var output string
@@ -58,7 +58,7 @@ func (s *site) releaseAndRollBack() {
 	s.wantsPage("lb1", "v2")
 	_, rest, _ := strings.Cut(output, "To roll back: ")
 	command, _, _ := strings.Cut(rest, "\n")
-	s.losesNoRequest(func() { s.wants(s.local("PATH=/none; "+command), "Serving now: v1 on web1, web2") })
+	s.losesNoRequest(func() { s.wants(s.local("serf() { exit 127; }; "+command), "Serving now: v1 on web1, web2") })
 	s.wantsPage("lb1", "v1")
 }
 
