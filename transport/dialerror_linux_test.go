@@ -61,6 +61,7 @@ func TestMissingDescriptorIsLocalCause(t *testing.T) {
 // A firewall that rejects connections does not prove that no agent listens. The error text stays
 // that of a refused connection.
 func TestFirewallIsNotTakenForRefusal(t *testing.T) {
+	testutil.NeedPrograms(t, "ip", "nft")
 	n := listen(t, Config{})
 	setup := make(chan error)
 	go func() {
@@ -71,7 +72,7 @@ func TestFirewallIsNotTakenForRefusal(t *testing.T) {
 		}
 		setup <- err
 	}()
-	testutil.SkipIfHostLacks(t, <-setup)
+	testutil.NeedFeature(t, "network namespaces with nftables", <-setup)
 }
 
 func checkFirewall(t *testing.T, n *Net) {
@@ -95,10 +96,10 @@ func checkFirewall(t *testing.T, n *Net) {
 
 // enterNamespace moves the current thread into a new network namespace with a loopback interface.
 func enterNamespace() error {
-	if _, err := exec.LookPath("nft"); err != nil {
+	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return err
 	}
-	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+	if err := exec.Command("nft", "add table ip t; add chain ip t c; add rule ip t c reject").Run(); err != nil {
 		return err
 	}
 	return exec.Command("ip", "link", "set", "lo", "up").Run()

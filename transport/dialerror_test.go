@@ -31,20 +31,20 @@ func dialError(t *testing.T, ctx context.Context, to netip.AddrPort) error {
 }
 
 func TestPortWithoutListenerRefusesStreams(t *testing.T) {
-	for name, loopback := range loopbacks {
+	eachFamily(t, func(t *testing.T, loopback netip.AddrPort) {
 		l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(loopback))
 		if err != nil {
 			t.Fatal(err)
 		}
 		to := l.Addr().(*net.TCPAddr).AddrPort()
 		if got := dialError(t, t.Context(), to); got != nil {
-			t.Errorf("%s: with a listener: %v", name, got)
+			t.Errorf("with a listener: %v", got)
 		}
 		l.Close()
 		if got := dialError(t, t.Context(), to); cause(got) != "refused" {
-			t.Errorf("%s: the cause of %v is %s, want refused", name, got, cause(got))
+			t.Errorf("the cause of %v is %s, want refused", got, cause(got))
 		}
-	}
+	})
 }
 
 func TestCanceledDialHasLocalCause(t *testing.T) {

@@ -87,6 +87,8 @@ type Net struct {
 	stats    Counters
 	buffer   uint64 // Stats.ReceiveBufferBytes
 
+	rejectTimeout time.Duration // the constant, except in tests
+
 	closeOnce sync.Once
 	closed    chan struct{}
 }
@@ -95,7 +97,7 @@ var _ Transport = (*Net)(nil)
 
 // Listen opens a UDP and a TCP socket. The text of its error is the same as in HashiCorp Serf.
 func Listen(cfg Config) (*Net, error) {
-	n := &Net{cfg: cfg.withDefaults(), closed: make(chan struct{})}
+	n := &Net{cfg: cfg.withDefaults(), rejectTimeout: rejectTimeout, closed: make(chan struct{})}
 	n.dialer.KeepAlive = -1
 	n.limit = newLimiter(n.cfg.StreamsMax, n.cfg.StreamsPerSourceMax)
 	if err := n.bind(); err != nil {

@@ -141,7 +141,7 @@ func (n *Net) rejectWaiting() {
 	}
 	defer n.listener.SetDeadline(time.Time{})
 	for range rejectMax {
-		n.listener.SetDeadline(time.Now().Add(rejectTimeout))
+		n.listener.SetDeadline(time.Now().Add(n.rejectTimeout))
 		conn, err := n.listener.AcceptTCP()
 		if err != nil {
 			return

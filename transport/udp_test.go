@@ -15,11 +15,11 @@ import (
 func eachSocket(t *testing.T, f func(t *testing.T, open func(Config) *Net, bind netip.AddrPort)) {
 	kinds := map[string]func(testing.TB, Config) *Net{"batched": listen, "single": listenSingle}
 	for kind, open := range kinds {
-		for family, bind := range loopbacks {
-			t.Run(kind+"/"+family, func(t *testing.T) {
+		t.Run(kind, func(t *testing.T) {
+			eachFamily(t, func(t *testing.T, bind netip.AddrPort) {
 				f(t, func(cfg Config) *Net { return open(t, cfg) }, bind)
 			})
-		}
+		})
 	}
 }
 
@@ -214,32 +214,32 @@ func TestUnspecifiedSocketServesBothFamilies(t *testing.T) {
 			if got, want := wide.LocalAddr().Addr(), netip.MustParseAddrPort(bind).Addr(); got != want {
 				t.Errorf("LocalAddr = %v, want %v", got, want)
 			}
-			for family, loopback := range loopbacks {
+			eachFamily(t, func(t *testing.T, loopback netip.AddrPort) {
 				peer := listen(t, Config{Bind: loopback})
 				at := netip.AddrPortFrom(loopback.Addr(), wide.LocalAddr().Port())
-				exchange(t, family, peer, wide, at)
-			}
+				exchange(t, peer, wide, at)
+			})
 		})
 	}
 }
 
 // exchange sends a packet from peer to wide at the address at, and one back to its source address.
-func exchange(t *testing.T, family string, peer, wide *Net, at netip.AddrPort) {
+func exchange(t *testing.T, peer, wide *Net, at netip.AddrPort) {
 	t.Helper()
 	if _, err := peer.WriteBatch([]Outgoing{{To: at, Data: []byte("there")}}); err != nil {
-		t.Fatalf("%s: %v", family, err)
+		t.Fatal(err)
 	}
 	from := readN(t, wide, 1)[0].From
 	if from != peer.LocalAddr() {
-		t.Errorf("%s: source %v, want %v", family, from, peer.LocalAddr())
+		t.Errorf("source %v, want %v", from, peer.LocalAddr())
 	}
 	mapped := netip.AddrPortFrom(netip.AddrFrom16(from.Addr().As16()), from.Port())
 	if _, err := wide.WriteBatch([]Outgoing{{To: from, Data: []byte("back")}, {To: mapped, Data: []byte("again")}}); err != nil {
-		t.Fatalf("%s: %v", family, err)
+		t.Fatal(err)
 	}
 	for _, p := range readN(t, peer, 2) {
 		if p.From != at {
-			t.Errorf("%s: reply from %v, want %v", family, p.From, at)
+			t.Errorf("reply from %v, want %v", p.From, at)
 		}
 	}
 }
