@@ -135,7 +135,7 @@ func Example_state() {
 	fmt.Println("disk full:", second.Muted("disk full"))
 
 	fmt.Println(second.Set(ctx, "high load", time.Now().Add(time.Hour)))
-	for !first.Muted("high load") {
+	for end := time.Now().Add(time.Minute); !first.Muted("high load") && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
 	}
 	fmt.Println("high load:", first.Muted("high load"))

@@ -84,7 +84,8 @@ func TestRunningQueriesAreLimited(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a, running := w.cluster(2)[0], 0
 		var err error
-		for ; err == nil; running++ {
+		for count := testutil.LoopLimit(t, 100_000); err == nil; running++ {
+			count()
 			_, err = a.Query(t.Context(), QueryParams{Name: "load", Timeout: time.Minute})
 			w.pass(time.Millisecond)
 		}

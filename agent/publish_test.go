@@ -170,7 +170,8 @@ func TestBurstOfBroadcastsFillsTheQueue(t *testing.T) {
 		f, accepted := newFeed(), 0
 		a := w.cluster(3, f.receive, uncompressed)[0]
 		var err error
-		for ; err == nil; accepted++ {
+		for count := testutil.LoopLimit(t, 100_000); err == nil; accepted++ {
+			count()
 			err = a.Broadcast(t.Context(), f.update(accepted))
 		}
 		w.pass(time.Second)
@@ -247,7 +248,8 @@ func TestPublishWaitsIfAllMembersAreSlow(t *testing.T) {
 			return agents[0].Publish(ctx, "", f.update(total))
 		}
 		extra := 0
-		for ; full() == nil; extra++ {
+		for count := testutil.LoopLimit(t, 100_000); full() == nil; extra++ {
+			count()
 		}
 		if err := full(); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "wait for member n") {
 			t.Errorf("with a full queue: got %v, want the error of the context with a name", err)
@@ -498,7 +500,7 @@ func TestShutdownEndsUpdatesOnBothSides(t *testing.T) {
 		ended := make(chan error)
 		go func() {
 			var err error
-			for err == nil {
+			for count := testutil.LoopLimit(t, 100_000); err == nil; count() {
 				err = agents[0].Publish(t.Context(), "", f.update(0))
 			}
 			ended <- err

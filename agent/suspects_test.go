@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 func TestStatsNameTheSuspects(t *testing.T) {
@@ -24,7 +25,7 @@ func TestStatsNameTheSuspects(t *testing.T) {
 		wantNone("in a healthy cluster")
 		w.isolate(2, true)
 		var last map[string]string
-		for status(a, "n2") == eventbus.StatusAlive {
+		for count := testutil.LoopLimit(t, 100_000); status(a, "n2") == eventbus.StatusAlive; count() {
 			last = a.Stats()["suspects"]
 			w.pass(100 * time.Millisecond)
 		}

@@ -275,7 +275,7 @@ func TestMemoryOfABurstIsReleased(t *testing.T) {
 	for i := range 3000 {
 		push(t, q, strings.Repeat("n", i%7)+string(rune(i)), bytes.Repeat([]byte{1}, 100), false)
 	}
-	for q.Len() > 0 {
+	for count := testutil.LoopLimit(t, 100_000); q.Len() > 0; count() {
 		take(q, 1)
 	}
 	if got, want := cap(q.tree.entries), 1; got != want {

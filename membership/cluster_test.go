@@ -13,6 +13,7 @@ import (
 	"serf/membership/internal/env"
 	"serf/membership/internal/spread"
 	"serf/membership/internal/wire"
+	"serf/sim/testutil"
 	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
@@ -159,7 +160,7 @@ func TestLeaveWithoutGossipEndsAfterItsTimeouts(t *testing.T) {
 	w.joinAll()
 	w.hosts[1].crash()
 	h := w.hosts[0]
-	for h.gossip.Len(spread.Intents) > 0 {
+	for count := testutil.LoopLimit(t, 100_000); h.gossip.Len(spread.Intents) > 0; count() {
 		w.run(time.Second)
 	}
 	w.cut = func(_, _ *host) bool { return true }

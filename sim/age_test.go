@@ -166,7 +166,7 @@ func TestStepOfTheClockAfterAJoinRunsNoOldEvent(t *testing.T) {
 			}
 		}
 		testutil.Require(t, w.Join(1, 0))
-		for len(w.View(1).Members) < 2 {
+		for count := testutil.LoopLimit(t, 100_000); len(w.View(1).Members) < 2; count() {
 			w.Run(10 * time.Millisecond)
 		}
 		w.StepClock(1, 24*time.Hour)

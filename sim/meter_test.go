@@ -53,7 +53,9 @@ func TestUplinkQueuesAndDrops(t *testing.T) {
 		t.Errorf("a megabyte takes %v, want 1s", took)
 	}
 	sent := 0
+	count := testutil.LoopLimit(t, 100_000)
 	for wait, ok := u.packet(0, 1000, rate); ok; wait, ok = u.packet(0, 1000, rate) {
+		count()
 		sent++
 		if wait != time.Duration(sent)*time.Millisecond {
 			t.Fatalf("packet %d takes %v", sent, wait)

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"serf/sim/testutil"
 )
 
 // nameList returns the names of the members of a state, sorted.
@@ -49,7 +51,7 @@ func TestSuspensionIsSeenInTheWallClock(t *testing.T) {
 	want(t, "error", n.HandleState(now, Accepted(1), clusterState(5)), nil)
 	n.HandleDeadline(now)
 	want(t, "stalls of a host that was not suspended", n.Stats().Stalls, 0)
-	for !n.isProbing() {
+	for count := testutil.LoopLimit(t, 100_000); !n.isProbing(); count() {
 		now = now.Add(10 * time.Millisecond)
 		n.HandleDeadline(now)
 	}

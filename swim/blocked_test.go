@@ -3,6 +3,8 @@ package swim
 import (
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // newBlockedNode returns a blocked node of a cluster of three with pending broadcasts. Its packets
@@ -50,7 +52,7 @@ func TestBlockedProbeDelaysIndirectPings(t *testing.T) {
 	for _, other := range c[1:] {
 		other.stopped = true
 	}
-	for !a.isProbing() || a.lastProbe().Late() {
+	for count := testutil.LoopLimit(t, 100_000); !a.isProbing() || a.lastProbe().Late(); count() {
 		w.run(10 * time.Millisecond)
 	}
 	asked := a.Stats().ProbeStreams
@@ -70,7 +72,7 @@ func TestShortBlockKeepsProbeWindow(t *testing.T) {
 	a := w.cluster(3, nil)[0]
 	w.lose = func(from, to *actor, _ bool) bool { return from == a || to == a }
 	a.SetBlocked(w.now, true)
-	for !a.probes.IsBlocked() {
+	for count := testutil.LoopLimit(t, 100_000); !a.probes.IsBlocked(); count() {
 		w.run(10 * time.Millisecond)
 	}
 	w.run(100 * time.Millisecond)

@@ -3,6 +3,8 @@ package swim
 import (
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // In a small cluster, a crash is suspected sooner than with probes in random order.
@@ -16,7 +18,9 @@ func TestStalestMemberIsProbedFirst(t *testing.T) {
 			victim := actors[1+seed%4]
 			victim.stopped = true
 			died := w.now
+			count := testutil.LoopLimit(t, 100_000)
 			for detected := false; !detected; {
+				count()
 				w.run(10 * time.Millisecond)
 				for _, a := range actors {
 					detected = detected || (a != victim && statusOfMember(a.Node, victim.name) == Suspect)
@@ -42,7 +46,7 @@ func TestStalestProbesAllMembers(t *testing.T) {
 	probed := make(map[string]int)
 	for range 60 {
 		mark := a.Stats().Probes
-		for a.Stats().Probes == mark {
+		for count := testutil.LoopLimit(t, 100_000); a.Stats().Probes == mark; count() {
 			w.run(time.Millisecond)
 		}
 		probed[a.lastProbe().Info().Name]++
@@ -92,11 +96,11 @@ func TestSuspectIsProbedOnceInARound(t *testing.T) {
 		a, victim := actors[0], actors[3]
 		w.run(20*time.Second + time.Duration(seed)*37*time.Millisecond)
 		victim.stopped = true
-		for statusOfMember(a.Node, victim.name) != Suspect {
+		for count := testutil.LoopLimit(t, 100_000); statusOfMember(a.Node, victim.name) != Suspect; count() {
 			w.run(time.Millisecond)
 		}
 		again, probes := 0, a.Stats().Probes
-		for statusOfMember(a.Node, victim.name) == Suspect {
+		for count := testutil.LoopLimit(t, 100_000); statusOfMember(a.Node, victim.name) == Suspect; count() {
 			w.run(time.Millisecond)
 			if s := a.Stats().Probes; s != probes && a.lastProbe().Info().Name == victim.name {
 				again++

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/testutil"
 	"serf/swim/internal/peers"
 )
 
@@ -72,7 +73,7 @@ func TestSuddenDeathIsVerified(t *testing.T) {
 func TestDeathAfterRecentContactIsVerified(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.cluster(3, nil)[0], w.actors[1]
-	for a.env.Now()-a.peers.Contacts.Last(memberOf(a.Node, "b")) > int64(time.Second) {
+	for count := testutil.LoopLimit(t, 100_000); a.env.Now()-a.peers.Contacts.Last(memberOf(a.Node, "b")) > int64(time.Second); count() {
 		w.run(10 * time.Millisecond)
 	}
 	b.stopped = true
@@ -160,7 +161,7 @@ func TestProbeOfAPreviousAddressSuspectsNoMember(t *testing.T) {
 	n := newNode(t, testConfig("a", 1))
 	handleMessage(t, n, epoch, aliveOf(2, "b", 5))
 	now := epoch
-	for !n.isProbing() {
+	for count := testutil.LoopLimit(t, 100_000); !n.isProbing(); count() {
 		now, _ = n.NextDeadline()
 		n.HandleDeadline(now)
 	}

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 func TestCrashedMemberIsSuspectedThenDead(t *testing.T) {
@@ -280,10 +282,10 @@ func TestStalledNodeSuspectsNoMember(t *testing.T) {
 	w := newWorld(t)
 	c := w.cluster(4, nil)
 	c[1].stopped = true
-	for c[0].status("b") == "alive" {
+	for count := testutil.LoopLimit(t, 100_000); c[0].status("b") == "alive"; count() {
 		w.run(10 * time.Millisecond)
 	}
-	for !c[0].isProbing() || c[0].lastProbe().Info().Name == "b" {
+	for count := testutil.LoopLimit(t, 100_000); !c[0].isProbing() || c[0].lastProbe().Info().Name == "b"; count() {
 		w.run(time.Millisecond)
 	}
 	failures := c[0].Stats().ProbeFailures

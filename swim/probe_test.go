@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 func TestDirectAckEndsProbeAndReportsRoundTrip(t *testing.T) {
@@ -173,7 +175,7 @@ func TestAckFromOtherHostIsIgnored(t *testing.T) {
 	w := newWorld(t)
 	c := w.cluster(2, func(c *Config) { c.ProbeInterval = time.Second })
 	w.lose = func(from, to *actor, stream bool) bool { return from == c[1] || stream }
-	for !c[0].isProbing() {
+	for count := testutil.LoopLimit(t, 100_000); !c[0].isProbing(); count() {
 		w.run(10 * time.Millisecond)
 	}
 	ack := AppendAck(nil, &Ack{Sequence: c[0].lastProbe().Sequence()})

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // detectionTime returns how long the members of a cluster of five need to detect the crash of one.
@@ -16,7 +18,7 @@ func detectionTime(t *testing.T, seed uint64, failed StreamFailure, grace time.D
 	actors[1].stopped = true
 	crashed := w.now
 	for _, a := range actors {
-		for a != actors[1] && a.status("b") != "dead" {
+		for count := testutil.LoopLimit(t, 100_000); a != actors[1] && a.status("b") != "dead"; count() {
 			w.run(10 * time.Millisecond)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/sim/testutil"
 	"serf/swim/internal/lifeguard"
 	"serf/swim/internal/timer"
 )
@@ -51,7 +52,7 @@ func TestDeparturesDoNotDelayFailureDetection(t *testing.T) {
 			victim.stopped = true
 			crashed := w.now
 			for _, a := range stay {
-				for statusOfMember(a.Node, victim.name) != Dead {
+				for count := testutil.LoopLimit(t, 100_000); statusOfMember(a.Node, victim.name) != Dead; count() {
 					w.run(50 * time.Millisecond)
 				}
 			}
@@ -387,7 +388,9 @@ func failedProbe(t *testing.T, helpers, max int, v Variant) *actor {
 	w := newWorld(t)
 	c := w.cluster(2+helpers, func(c *Config) { c.AwarenessMaxMultiplier, c.Variant, c.SuspicionMult = max, v, 60 })
 	c[1].stopped = true
+	count := testutil.LoopLimit(t, 100_000)
 	for a := c[0]; a.Stats().ProbeFailures == 0; {
+		count()
 		a.setHealth(0)
 		w.run(10 * time.Millisecond)
 	}
@@ -406,7 +409,7 @@ func TestHealthFollowsProbesAndRefutations(t *testing.T) {
 	w.drain(a)
 	want(t, "refutation", a.health.Score(), 1)
 	before := a.Stats().ProbeAcks
-	for a.Stats().ProbeAcks == before {
+	for count := testutil.LoopLimit(t, 100_000); a.Stats().ProbeAcks == before; count() {
 		w.run(10 * time.Millisecond)
 	}
 	want(t, "success", a.health.Score(), 0)

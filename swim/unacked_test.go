@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/testutil"
 	"serf/swim/internal/table"
 )
 
@@ -21,7 +22,7 @@ func (w *world) announceFakes(a *actor, fakes int) {
 // probesOfFakes runs the given number of probes, and reports for each whether its target is a fake.
 func (w *world) probesOfFakes(a *actor, probes int) (fake []bool) {
 	mark := len(a.packets)
-	for len(fake) < probes {
+	for count := testutil.LoopLimit(w.t, 100_000); len(fake) < probes; count() {
 		w.run(time.Second)
 		fake = fake[:0]
 		for _, e := range a.packets[mark:] {

@@ -18,7 +18,7 @@ func TestInboxKeepsOrderAndBounds(t *testing.T) {
 	in := newInbox()
 	from := netip.MustParseAddrPort("10.0.0.1:7946")
 	put := 0
-	for in.put(from, time.Unix(int64(put), 0), []byte{byte(put), byte(put >> 8)}) {
+	for count := testutil.LoopLimit(t, 100_000); in.put(from, time.Unix(int64(put), 0), []byte{byte(put), byte(put >> 8)}); count() {
 		put++
 	}
 	if put != inboxMessagesMax {
@@ -48,7 +48,7 @@ func TestInboxBoundsBytesAndReleasesMemory(t *testing.T) {
 	in := newInbox()
 	large := make([]byte, 60<<10)
 	n := 0
-	for in.put(netip.AddrPort{}, time.Time{}, large) {
+	for count := testutil.LoopLimit(t, 100_000); in.put(netip.AddrPort{}, time.Time{}, large); count() {
 		n++
 	}
 	if n*len(large) > inboxBytesMax || (n+1)*len(large) <= inboxBytesMax {
@@ -84,7 +84,7 @@ func TestInboxReusesItsBuffers(t *testing.T) {
 // The packet reader waits for free space in the inbox, and must stop nevertheless.
 func TestReaderStopsWithAFullInbox(t *testing.T) {
 	in := newInbox()
-	for in.put(addr(9), time.Time{}, []byte{77}) {
+	for count := testutil.LoopLimit(t, 100_000); in.put(addr(9), time.Time{}, []byte{77}); count() {
 	}
 	stopping := make(chan struct{})
 	close(stopping)
@@ -96,7 +96,7 @@ func TestReaderStopsWithAFullInbox(t *testing.T) {
 // The messages that do not fit into the inbox wait in the socket buffer, and none is lost.
 func TestFullInboxBlocksReader(t *testing.T) {
 	withPair(t, func(t *testing.T, p *pair) {
-		for p.server.inbox.put(addr(9), time.Now(), []byte{77}) {
+		for count := testutil.LoopLimit(t, 100_000); p.server.inbox.put(addr(9), time.Now(), []byte{77}); count() {
 		}
 		testutil.Require(t, p.client.Send(addr(1), ping))
 		synctest.Wait()

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // steps drives a Command whose starts the test finishes one by one. Questions take no time.
@@ -199,7 +201,7 @@ func TestCommitCombinesTheRepliesOfAllServers(t *testing.T) {
 	for _, start := range s.wantStarts(servers...) {
 		s.finish(start.Server, ok)
 	}
-	for s.stage != stageCommit {
+	for count := testutil.LoopLimit(t, 100_000); s.stage != stageCommit; count() {
 		s.now = s.now.Add(tick)
 		for _, q := range s.Tick(s.now).Ask {
 			status := *s.statuses[q.Server]

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // desk plays the driver of a Command. Its servers a, b and c install in no time.
@@ -23,7 +25,8 @@ func playDesk(t *testing.T, o Options, answer func(q Question, since time.Durati
 	members := []Member{{Name: "a", Presence: Alive, Up: true}, {Name: "b", Presence: Alive, Up: true}, {Name: "c", Presence: Alive, Up: true}, {Name: "db"}}
 	d := &desk{Command: NewCommand(epoch, o, members, nil), now: epoch, asked: map[string]int{}}
 	var installedAt time.Time
-	for ; d.done == nil; d.now = d.now.Add(tick) {
+	for count := testutil.LoopLimit(t, 100_000); d.done == nil; d.now = d.now.Add(tick) {
+		count()
 		e := d.Tick(d.now)
 		d.reports, d.done = append(d.reports, e.Reports...), e.Done
 		for _, q := range e.Ask {

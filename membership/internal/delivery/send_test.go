@@ -63,7 +63,7 @@ func TestLoneMemberQueuesFewEventsForItsJoin(t *testing.T) {
 
 func TestFullPacerRejectsAndCountsEvents(t *testing.T) {
 	p := parttest.New(2)
-	for p.Events.Accept(eventbus.PendingEvent{Payload: make([]byte, 450)}) == nil {
+	for count := testutil.LoopLimit(t, 100_000); p.Events.Accept(eventbus.PendingEvent{Payload: make([]byte, 450)}) == nil; count() {
 	}
 	testutil.Want(t, "counters", p.Counted(), "EventRefused")
 }

@@ -68,7 +68,8 @@ func TestUnackedRestrictionsEndAfterFewAcks(t *testing.T) {
 	testutil.Want(t, "restricted", s.MostlyUnacked(), true)
 	testutil.WantList(t, "successors", s.Successors(nil, 2), 1)
 	acks := 0
-	for ; s.MostlyUnacked(); acks++ {
+	for count := testutil.LoopLimit(t, 100_000); s.MostlyUnacked(); acks++ {
+		count()
 		s.NoteAck(uint32(2+acks), info(2+acks))
 	}
 	testutil.Want(t, "acks until the restrictions end", acks, 4)

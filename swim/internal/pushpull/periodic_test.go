@@ -28,7 +28,7 @@ func TestPeriodicPushPullChoosesAnAliveMember(t *testing.T) {
 			p.Table.Put(&table.Info{Name: "m2", Addr: parttest.Info(2).Addr, Versions: table.Versions{1, 2, 2}}, table.Alive, 2)
 		}, "PushPulls", "push/pull m2, stream to m2"},
 		{"no free stream", func(p *parttest.Parts) {
-			for !p.Streams.IsFull() {
+			for count := testutil.LoopLimit(t, 100_000); !p.Streams.IsFull(); count() {
 				p.Streams.Add(stream.Request{Kind: stream.User})
 			}
 		}, "", ""},

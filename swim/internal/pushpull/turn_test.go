@@ -239,7 +239,9 @@ func TestWaitingPushPullsAreBounded(t *testing.T) {
 	testutil.Want(t, "open after three more contacts with one seed", s.Streams.Len(), 3)
 	clear(s.ended)
 
+	count := testutil.LoopLimit(t, 100_000)
 	for i := uint32(9); s.MayStart(parttest.Info(i).Addr, "") == nil; i++ {
+		count()
 		s.reply(nil, s.JoinSeed(parttest.Info(i).Addr, ""))
 	}
 	testutil.Want(t, "room for other streams", s.Streams.IsFull(), false)
@@ -262,7 +264,9 @@ func TestLeaveDuringThePingPreventsTheTransfer(t *testing.T) {
 
 func TestPeriodicPushPullDoesNotAddToAFullQueue(t *testing.T) {
 	s := newTurns(t)
+	count := testutil.LoopLimit(t, 100_000)
 	for member := uint32(10); !s.IsFull(); member++ {
+		count()
 		s.reply(nil, s.JoinSeed(parttest.Info(member).Addr, ""))
 	}
 	s.Take(effect.Dial)
@@ -273,7 +277,9 @@ func TestPeriodicPushPullDoesNotAddToAFullQueue(t *testing.T) {
 func TestWaitingPushPullThatEndsMakesRoom(t *testing.T) {
 	s := newTurns(t)
 	var last effect.Exchange
+	count := testutil.LoopLimit(t, 100_000)
 	for member := uint32(10); !s.IsFull(); member++ {
+		count()
 		last = s.JoinSeed(parttest.Info(member).Addr, "")
 		s.reply(nil, last)
 	}

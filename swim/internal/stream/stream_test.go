@@ -27,7 +27,7 @@ func TestRemoteErrorIsQuoted(t *testing.T) {
 func TestOpenStreamsAreBounded(t *testing.T) {
 	p := parttest.New(1)
 	var last effect.Exchange
-	for !p.Streams.IsFull() {
+	for count := testutil.LoopLimit(t, 100_000); !p.Streams.IsFull(); count() {
 		testutil.Want(t, "reason not to dial", p.Streams.MayDial(parttest.Info(1).Addr, ""), nil)
 		last, _ = p.Streams.Add(stream.Request{Kind: stream.User})
 		testutil.Want(t, "is accepted", last.IsAccepted(), false)
