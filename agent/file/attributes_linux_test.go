@@ -22,7 +22,7 @@ func TestReplacedFileGainsNoACLFromItsDirectory(t *testing.T) {
 	testutil.Require(t, os.Chmod(old, 0o640))
 	err := unix.Setxattr(dir, "system.posix_acl_default", []byte(acl), 0)
 	if errors.Is(err, errors.ErrUnsupported) {
-		testutil.SkipIfHostLacks(t, err)
+		testutil.NeedFeature(t, "extended attributes", err)
 	}
 	testutil.Require(t, err)
 	for path, wantsACL := range map[string]bool{old: false, created: true} {
@@ -49,7 +49,7 @@ func TestReplacedFileKeepsItsACLAndAttributes(t *testing.T) {
 			for key, value := range attributes {
 				err := unix.Setxattr(path, key, value, 0)
 				if errors.Is(err, errors.ErrUnsupported) {
-					testutil.SkipIfHostLacks(t, err)
+					testutil.NeedFeature(t, "extended attributes", err)
 				}
 				testutil.Require(t, err)
 			}

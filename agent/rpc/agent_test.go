@@ -56,7 +56,7 @@ func TestClientCallsRunningAgent(t *testing.T) {
 		t.Errorf("got %+v", e)
 	}
 	start := time.Now()
-	q, err := c.Query(ctx, QueryParams{Name: "load", Ack: true, Timeout: 15 * time.Second})
+	q, err := c.Query(ctx, QueryParams{Name: "load", Ack: true, Timeout: 2 * hangTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestClientCallsRunningAgent(t *testing.T) {
 	if a, err := q.Next(ctx); a.Kind != agent.ReplyResponse || string(a.Payload) != "0.5" {
 		t.Errorf("got %+v, %v, want a response", a, err)
 	}
-	if a, err := q.Next(ctx); err != io.EOF || time.Since(start) > 10*time.Second {
+	if a, err := q.Next(ctx); err != io.EOF || time.Since(start) > hangTimeout {
 		t.Errorf("got %+v, %v after %v, want the end immediately", a, err, time.Since(start))
 	}
 	recent, err := c.RecentEvents(ctx)

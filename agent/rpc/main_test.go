@@ -44,7 +44,7 @@ func serve(t testing.TB, ln net.Listener, backend Backend, cfg ServerConfig) *Se
 
 // hangTimeout ends tests that wait for something that never arrives. No other test reaches it, even
 // on a busy machine.
-const hangTimeout = time.Minute
+const hangTimeout = testutil.HangTimeout
 
 func dialRaw(t testing.TB, addr string) *net.TCPConn {
 	t.Helper()

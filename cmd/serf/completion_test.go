@@ -20,6 +20,7 @@ const fakeSerf = "serf() { [[ \"$1 $2\" == 'members -columns=name' ]] && printf 
 
 // TestBashCompletes lets bash read the script and prints the suggestions at the end of each line.
 func TestBashCompletes(t *testing.T) {
+	testutil.NeedPrograms(t, "bash")
 	script, _, status := runOn("", false, "completion", "bash")
 	if status != 0 {
 		t.Fatalf("exit status %d: %s", status, script)
@@ -77,8 +78,7 @@ func TestBashCompletes(t *testing.T) {
 
 // TestFishCompletes asks fish for its suggestions, which have one line each.
 func TestFishCompletes(t *testing.T) {
-	_, err := exec.LookPath("fish")
-	testutil.SkipIfHostLacks(t, err)
+	testutil.NeedPrograms(t, "fish")
 	script, _, _ := runOn("", false, "completion", "fish")
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "my conf.json"), nil, 0o600); err != nil {
@@ -118,8 +118,7 @@ zpty -d shell
 // TestZshCompletes needs a terminal, which the script above creates.
 func TestZshCompletes(t *testing.T) {
 	t.Parallel() // it takes seconds, but little processor time
-	_, err := exec.LookPath("zsh")
-	testutil.SkipIfHostLacks(t, err)
+	testutil.NeedPrograms(t, "zsh")
 	script, _, _ := runOn("", false, "completion", "zsh")
 	dir := t.TempDir()
 	for name, content := range map[string]string{"_serf": script, "my conf.json": ""} {

@@ -24,7 +24,7 @@ func TestCommandsTimeOut(t *testing.T) {
 	for _, args := range networkCommands {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			t.Parallel() // each waits as long as a busy machine may take to dial
-			out, hints, status := runAgainst(addr, testTimeout/10, args...)
+			out, hints, status := runAgainst(addr, 3*time.Second, args...)
 			if status != 1 || !strings.HasPrefix(out, "Error connecting to Serf agent: ") ||
 				!strings.HasPrefix(hints, "hint: no response from ") {
 				t.Errorf("exit status %d, printed %q and %q", status, out, hints)
@@ -57,7 +57,7 @@ func TestQueryEndsWhenAgentHangs(t *testing.T) {
 			_, _ = c.Write([]byte("\x82\xa5Error\xa0\xa3Seq" + string(rune(seq))))
 		}
 	})
-	out, hints, status := runAgainst(addr, testTimeout/10, "query", "-timeout=1ms", "up")
+	out, hints, status := runAgainst(addr, 3*time.Second, "query", "-timeout=1ms", "up")
 	want := "Query 'up' dispatched\nTotal Acks: 0\nTotal Responses: 0\nError receiving responses: " + errQueryOverdue.Error() + "\n"
 	if status != 1 || out != want || !strings.HasPrefix(hints, "hint: no response from ") {
 		t.Errorf("exit status %d, printed %q and %q, want %q and a hint", status, out, hints, want)

@@ -10,10 +10,12 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // testTimeout is the maximum time that a test waits for something.
-const testTimeout = 30 * time.Second
+const testTimeout = testutil.HangTimeout
 
 // runningCommand is a command, usually "serf agent", that runs in the process of the test.
 type runningCommand struct {

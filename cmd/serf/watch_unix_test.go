@@ -24,8 +24,7 @@ type terminal struct {
 // newTerminal starts a shell with additional environment variables.
 func newTerminal(t *testing.T, width, height int, env ...string) *terminal {
 	t.Helper()
-	_, err := exec.LookPath("tmux")
-	testutil.SkipIfHostLacks(t, err)
+	testutil.NeedPrograms(t, "tmux")
 	w := &terminal{t, filepath.Join(testutil.ShortTempDir(t), "socket")}
 	t.Cleanup(func() { w.tmux("kill-server") })
 	args := []string{"new-session", "-d", "-x", fmt.Sprint(width), "-y", fmt.Sprint(height), "env", "PS1=shell$ ", "LC_ALL=C.UTF-8"}

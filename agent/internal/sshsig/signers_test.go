@@ -115,8 +115,7 @@ func TestFormsOfLines(t *testing.T) {
 }
 
 func TestOpenSSHAgreesOnFormsOfLines(t *testing.T) {
-	_, err := exec.LookPath("ssh-keygen")
-	testutil.SkipIfHostLacks(t, err)
+	testutil.NeedPrograms(t, "ssh-keygen")
 	key, dir := sshsigtest.NewKey(), t.TempDir()
 	testutil.WriteFile(t, filepath.Join(dir, "sig"), string(key.SignFile("serf:deploy", []byte("message"))))
 	for _, tt := range lineForms {

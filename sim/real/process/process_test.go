@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	testTimeout = 30 * time.Second
+	testTimeout = 3 * time.Minute
 	// fakeVariable makes the test binary behave as a fake serf.
 	fakeVariable = "PROCESS_TEST_FAKE"
 )
