@@ -1,0 +1,56 @@
+package serf
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+func withNewName(c *Config) { c.NodeName = "new" }
+
+func TestRestartedMemberIsFoundUnderANewName(t *testing.T) {
+	for _, down := range []time.Duration{0, 10 * time.Second, 20 * time.Minute} {
+		inWorld(t, func(t *testing.T, w *world) {
+			a, b := w.pair()
+			testutil.Require(t, a.Shutdown())
+			w.Pass(down)
+			w.start(0, withNewName)
+			w.Pass(4 * settleTime)
+			b.wantMembers("n0:failed", "n1:alive", "new:alive")
+		})
+	}
+}
+
+func TestAddressOfALeftMemberStaysApart(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a, b := w.pair()
+		testutil.Require(t, a.Leave())
+		testutil.Require(t, a.Shutdown())
+		w.Pass(settleTime)
+		w.start(0, withNewName)
+		w.Pass(4 * settleTime)
+		b.wantMembers("n0:left", "n1:alive")
+	})
+}
+
+func TestSnapshotLeadsToANewNameOnlyAtTheStart(t *testing.T) {
+	for delay, want := range map[time.Duration][]string{
+		0:           {"n1:alive", "new:alive"},
+		time.Minute: {"n1:alive"},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			dir := t.TempDir()
+			withSnapshot := func(c *Config) { c.SnapshotPath = filepath.Join(dir, c.NodeName) }
+			for _, m := range w.cluster(2, withSnapshot) {
+				testutil.Require(t, m.Shutdown())
+			}
+			b := w.start(1, withSnapshot)
+			w.Pass(delay)
+			w.start(0, withNewName)
+			w.Pass(4 * settleTime)
+			b.wantMembers(want...)
+		})
+	}
+}
