@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/compat/memberlist"
 	"serf/sim/testutil"
 )
 
@@ -51,6 +52,35 @@ func TestSnapshotLeadsToANewNameOnlyAtTheStart(t *testing.T) {
 			w.start(0, withNewName)
 			w.Pass(4 * settleTime)
 			b.wantMembers(want...)
+		})
+	}
+}
+
+func TestRestartWithinTheSuspicionIsNotAFailure(t *testing.T) {
+	for name, timing := range map[string]option{
+		"SuspicionMult": func(c *Config) { c.MemberlistConfig.SuspicionMult = 30 },
+		"WAN": func(c *Config) {
+			wan := memberlist.DefaultWANConfig()
+			wan.BindAddr, wan.LogOutput = c.MemberlistConfig.BindAddr, c.LogOutput
+			c.MemberlistConfig = wan
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				members := w.cluster(3, timing)
+				for i := 1; i < len(members); i++ {
+					testutil.Require(t, members[i].Shutdown())
+					w.Pass(25 * time.Second)
+					members[i] = w.start(i, timing)
+					members[i].join(0)
+					w.Pass(3 * time.Second)
+				}
+				members[0].wantEvents()
+
+				testutil.Require(t, members[2].Shutdown())
+				w.Pass(settleTime)
+				members[0].wantEvents("member-failed n2:failed")
+			})
 		})
 	}
 }
