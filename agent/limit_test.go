@@ -58,7 +58,7 @@ func TestDialedStreamsAreBounded(t *testing.T) {
 		a := w.start(1)
 		l := newLoop(a, nil, logtext.Self{})
 		for i := range dialsMax {
-			l.dialed[swim.Exchange(1000+i)] = func() {}
+			l.dialed[swim.Exchange(1000+i)] = dial{cancel: func() {}}
 		}
 		l.onDial(&swim.Effect{Exchange: 7, To: addr(2)})
 		if len(l.dialed) != dialsMax || len(l.rejectedDials) != 1 || l.rejectedDials[0] != 7 {

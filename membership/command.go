@@ -187,8 +187,8 @@ func (c *Cluster) SetTags(now time.Time, token Token, tags map[string]string) er
 }
 
 // Shutdown stops the state machine: pending commands end with ErrStopped, delayed events are
-// delivered, and later inputs are ignored. Other members consider this one failed unless it has
-// left. A second call has no effect.
+// delivered, waiting replies to queries are sent, and later inputs are ignored. Other members
+// consider this one failed unless it has left. A second call has no effect.
 func (c *Cluster) Shutdown(now time.Time) {
 	if c.env.Stopped() {
 		return
@@ -198,6 +198,9 @@ func (c *Cluster) Shutdown(now time.Time) {
 	c.leave.Stop()
 	c.queries.Stop(now)
 	c.events.Stop(now)
+	// A program that gets the query "stop" responds, and shuts down before the next timer.
+	c.gossip.Stop(now)
+	c.drainSwim(now)
 	c.recorder.RecordClock(c.table.LamportClock())
 	c.env.SetState(StateShutdown)
 }

@@ -69,6 +69,15 @@ func (g *Sender) Flush(now time.Time) (held []byte) {
 	return g.flush(now)
 }
 
+// Stop sends all waiting messages, even those that are not due. It drops pings and held queries.
+func (g *Sender) Stop(now time.Time) {
+	g.unicasts = slices.DeleteFunc(g.unicasts, func(u unicast) bool { return u.gossip || u.message == nil })
+	for i := range g.unicasts {
+		g.unicasts[i].at = g.env.At(now)
+	}
+	g.Flush(now)
+}
+
 func (g *Sender) flush(now time.Time) (held []byte) {
 	for g.flushed < len(g.unicasts) {
 		u := g.unicasts[g.flushed]

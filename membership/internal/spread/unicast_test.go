@@ -48,3 +48,12 @@ func TestEarliestMessageSetsTheDeadline(t *testing.T) {
 		testutil.Want(t, what, p.Gossip.Deadline(), tt.want)
 	}
 }
+
+func TestStopSendsDelayedMessages(t *testing.T) {
+	p := parttest.New(2)
+	p.Gossip.Hold(p.Now, 0, []byte{1})
+	p.Gossip.Ping(p.Now, "m1", parttest.Addr(1))
+	p.Gossip.SendAfter(p.Now, time.Second, parttest.Addr(2), []byte{1}, false)
+	p.Gossip.Stop(p.Now)
+	testutil.Want(t, "effects", p.Did(), "packet @2")
+}
