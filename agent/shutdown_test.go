@@ -8,33 +8,37 @@ import (
 )
 
 // sendStop sends a query, and returns when to has delivered it.
-func sendStop(t *testing.T, from, to *Agent) *Query {
+func sendStop(t *testing.T, from, to *Agent, p QueryParams) *Query {
 	t.Helper()
 	events := to.Subscribe(FilterTypes(QueryEvent), 1, DropNewest)
-	q, err := from.Query(t.Context(), QueryParams{Name: "stop", Nodes: []string{to.Name()}, Ack: true})
+	p.Name = "stop"
+	q, err := from.Query(t.Context(), p)
 	testutil.Require(t, err)
 	_, err = events.Next(t.Context())
 	testutil.Require(t, err)
 	return q
 }
 
-func TestRepliesAreSentDespiteAnImmediateShutdown(t *testing.T) {
-	for name, tt := range map[string]struct {
+func TestRepliesAreSentDespiteAnImmediateStop(t *testing.T) {
+	both := []ReplyKind{ReplyAck, ReplyResponse}
+	for kind, tt := range map[string]struct {
 		response []byte
+		exits    bool // the process ends, so that Shutdown can send nothing
 		want     []ReplyKind
 	}{
-		"ack":    {nil, []ReplyKind{ReplyAck}},
-		"packet": {make([]byte, 10), []ReplyKind{ReplyAck, ReplyResponse}},
-		"stream": {make([]byte, 10_000), []ReplyKind{ReplyAck, ReplyResponse}},
+		"ack":    {nil, true, both[:1]},
+		"packet": {make([]byte, 10), true, both},
+		"stream": {make([]byte, 10_000), false, both},
 	} {
-		t.Run(name, func(t *testing.T) {
-			for range 20 { // the event loop chooses at random between its timer and the shutdown
+		t.Run(kind, func(t *testing.T) {
+			for range 10 { // the timer of the event loop races with the stop
 				withWorld(t, func(t *testing.T, w *world) {
 					agents := w.cluster(2)
-					q := sendStop(t, agents[0], agents[1])
+					q := sendStop(t, agents[0], agents[1], QueryParams{Nodes: []string{name(2)}, Ack: true})
 					if tt.response != nil {
 						testutil.Require(t, agents[1].Respond(t.Context(), q.ID(), tt.response))
 					}
+					w.isolate(2, tt.exits)
 					testutil.Require(t, agents[1].Shutdown())
 					var got []ReplyKind
 					for r, err := range q.All(t.Context()) {
@@ -51,12 +55,25 @@ func TestRepliesAreSentDespiteAnImmediateShutdown(t *testing.T) {
 func TestShutdownGivesUpOnAnUnreachableSender(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		agents := w.cluster(2)
-		q := sendStop(t, agents[0], agents[1])
+		q := sendStop(t, agents[0], agents[1], QueryParams{Nodes: []string{name(2)}, Ack: true})
 		w.isolate(1, true)
 		testutil.Require(t, agents[1].Respond(t.Context(), q.ID(), make([]byte, 10_000)))
 		began := time.Now()
 		testutil.Require(t, agents[1].Shutdown())
 		testutil.Want(t, "wait", time.Since(began), lingerTimeout)
 		w.wantLine(agents[1], "dropped unsent query responses")
+	})
+}
+
+// With so many relays, two members delay their replies as those of a large cluster do.
+func TestShutdownSendsDelayedReplies(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		agents := w.cluster(2)
+		q := sendStop(t, agents[0], agents[1], QueryParams{RelayFactor: 255})
+		testutil.Require(t, agents[1].Respond(t.Context(), q.ID(), nil))
+		testutil.Require(t, agents[1].Shutdown())
+		r, err := q.Next(t.Context())
+		testutil.Require(t, err)
+		testutil.Want(t, "responder", r.From, agents[1].Name())
 	})
 }

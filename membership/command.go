@@ -198,7 +198,7 @@ func (c *Cluster) Shutdown(now time.Time) {
 	c.leave.Stop()
 	c.queries.Stop(now)
 	c.events.Stop(now)
-	// A program that gets the query "stop" responds, and shuts down before the next timer.
+	// A program that gets the query "stop" may shut down while its response is still delayed.
 	c.gossip.Stop(now)
 	c.drainSwim(now)
 	c.recorder.RecordClock(c.table.LamportClock())
