@@ -84,3 +84,25 @@ func TestInterruptedRunHasNoTimes(t *testing.T) {
 		}
 	}
 }
+
+func TestSuspicionsOfStoppedAgentsStillCount(t *testing.T) {
+	suspected := func(faults string) float64 {
+		return figureByKey(runWithOptions(t, idleScenario, "nodes", "5", "faults", faults), "suspected").Value
+	}
+	if got, want := suspected("freeze; kill hosts=5 at=50s"), suspected("freeze"); got != want || want == 0 {
+		t.Errorf("%v suspicions a day if all agents stop afterwards, and otherwise %v", got, want)
+	}
+}
+
+func TestFaultyMembersAreNotCalledHealthy(t *testing.T) {
+	for _, s := range []Scenario{idleScenario, {Name: "plan", Run: Plan}} {
+		calm, faulty := runWithOptions(t, s, "nodes", "3"), runWithOptions(t, s, "nodes", "3", "faults", "freeze")
+		calm.Notes = nil
+		for _, reports := range [][]*Report{{faulty}, Compare(calm, faulty, "faults=freeze")} {
+			var text strings.Builder
+			if err := WriteReports(&text, "text", reports...); err != nil || strings.Contains(text.String(), "healthy") {
+				t.Errorf("%s: %v\n%s", s.Name, err, &text)
+			}
+		}
+	}
+}

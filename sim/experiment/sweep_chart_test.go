@@ -42,3 +42,15 @@ func TestSweepPrintsConstantFiguresOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestRunsWithAndWithoutFaultsShareAChart(t *testing.T) {
+	results := runSweep(t, `{"scenario": "idle", "nodes": [3, 4], "for": "5s", "faults": ["", "kill"]}`)
+	overview, _, err := Summarize(bytes.NewReader(results))
+	if err != nil {
+		t.Fatal(err)
+	}
+	charts := slices.DeleteFunc(overview.Charts, func(c chart.Chart) bool { return c.Key != "suspected" })
+	if len(charts) != 1 || strings.Contains(charts[0].Title, "healthy") {
+		t.Errorf("%+v, want one chart that is not about healthy members", charts)
+	}
+}

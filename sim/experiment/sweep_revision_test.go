@@ -73,3 +73,12 @@ func TestFigureThatSomeSeedsLackGetsANote(t *testing.T) {
 		t.Errorf("notes: %q", notes)
 	}
 }
+
+func TestOldSuspicionsAreOutdatedIfAgentsStop(t *testing.T) {
+	for fault, want := range map[string]bool{"kill": true, "leave": true, "freeze": false} {
+		text := `{"scenario": "idle", "seeds": "1..2", "nodes": 3, "for": "2s", "faults": "` + fault + `"}`
+		if notes, _ := resumedNotes(t, text, `,"revision":8`, ""); strings.Contains(notes, "come from a version") != want {
+			t.Errorf("%s: notes %q, want a warning: %t", fault, notes, want)
+		}
+	}
+}

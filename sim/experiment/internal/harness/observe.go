@@ -6,6 +6,7 @@ import (
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim"
+	"serf/swim"
 )
 
 // MemberEvent returns the change of a member table that an effect reports, and the index of the
@@ -34,4 +35,9 @@ func UserEvent(e *membership.Effect) string {
 		return ""
 	}
 	return e.Event.Name
+}
+
+// ProbeFailed reports whether an effect is the notice of a failed probe.
+func ProbeFailed(e *membership.Effect) bool {
+	return e.Kind == membership.EffectNotice && e.Notice.Kind == membership.NoticeSwim && e.Notice.Swim.Kind == swim.EventProbeFailed
 }

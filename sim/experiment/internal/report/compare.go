@@ -47,7 +47,7 @@ func (r *Report) counterpart(o *Report, i int) int {
 // has one, the difference has none. Nor has it one if the error of only one figure is known; see
 // GroupedRate and SlowestFigure.
 func Difference(a, b *Figure) Figure {
-	d := Figure{Key: a.Key, Name: a.Name, Text: a.Text, Unit: a.Unit, Clocked: a.Clocked, Value: b.Value - a.Value}
+	d := Figure{Key: a.Key, Name: a.Name, Text: sharedLabel(a.Text, b.Text), Unit: a.Unit, Clocked: a.Clocked, Value: b.Value - a.Value}
 	if !a.Measured() || !b.Measured() {
 		d.Value = math.NaN()
 		return d
@@ -87,6 +87,7 @@ func writeComparison(w io.Writer, a, b, d *Report) {
 		f := &a.Figures[i]
 		row := []string{f.Label(), f.amount()}
 		if k := b.counterpart(a, i); k >= 0 {
+			row[0] = sharedLabel(row[0], b.Figures[k].Label())
 			row = append(append(row, b.Figures[k].amount()), d.Figures[d.counterpart(a, i)].change(f)...)
 		}
 		rows = append(rows, row)

@@ -153,6 +153,7 @@ func figures(group []*Report) string {
 				columns[p] = len(head)
 				head = append(head, f.Label())
 			}
+			head[columns[p]] = sharedLabel(head[columns[p]], f.Label())
 			row[columns[p]] = f.cell(numbered)
 		}
 		line := make([]string, len(head))

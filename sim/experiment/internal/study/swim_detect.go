@@ -13,7 +13,6 @@ import (
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim"
-	"serf/swim"
 )
 
 // frozenPeriods is the time for which victims are frozen. A failed probe of a victim always happens
@@ -81,7 +80,7 @@ func watchedGroup(ctx context.Context, seed uint64, nodes int, first map[int]tim
 		return nil, fmt.Errorf("a new group: %w", err)
 	}
 	w.Observe = func(_ int, e *membership.Effect) {
-		if e.Kind != membership.EffectNotice || e.Notice.Kind != membership.NoticeSwim || e.Notice.Swim.Kind != swim.EventProbeFailed {
+		if !harness.ProbeFailed(e) {
 			return
 		}
 		// The probe of a healthy member fails one interval after its start.
