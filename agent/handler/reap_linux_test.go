@@ -16,9 +16,11 @@ import (
 
 	"serf/agent/internal/procgroup"
 	"serf/agent/internal/reaper"
+	"serf/sim/testutil"
 )
 
 func TestOrphansAreReapedAndScriptsKeepTheirStatus(t *testing.T) {
+	testutil.NeedFeature(t, "PR_SET_CHILD_SUBREAPER", unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0))
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), orphanTestVariable+"=1")
 	out, err := cmd.CombinedOutput()
