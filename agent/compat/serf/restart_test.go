@@ -11,6 +11,10 @@ import (
 
 func withNewName(c *Config) { c.NodeName = "new" }
 
+func withSnapshotIn(dir string) option {
+	return func(c *Config) { c.SnapshotPath = filepath.Join(dir, c.NodeName) }
+}
+
 func TestRestartedMemberIsFoundUnderANewName(t *testing.T) {
 	for _, down := range []time.Duration{0, 10 * time.Second, 20 * time.Minute} {
 		inWorld(t, func(t *testing.T, w *world) {
@@ -42,8 +46,7 @@ func TestSnapshotLeadsToANewNameOnlyAtTheStart(t *testing.T) {
 		time.Minute: {"n1:alive"},
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
-			dir := t.TempDir()
-			withSnapshot := func(c *Config) { c.SnapshotPath = filepath.Join(dir, c.NodeName) }
+			withSnapshot := withSnapshotIn(t.TempDir())
 			for _, m := range w.cluster(2, withSnapshot) {
 				testutil.Require(t, m.Shutdown())
 			}
@@ -83,4 +86,18 @@ func TestRestartWithinTheSuspicionIsNotAFailure(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFailedMemberInASnapshotLeadsToNoNewName(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		withSnapshot := withSnapshotIn(t.TempDir())
+		for _, m := range w.cluster(2, withSnapshot) {
+			testutil.Require(t, m.Shutdown())
+			w.Pass(settleTime)
+		}
+		w.start(0, withNewName)
+		b := w.start(1, withSnapshot)
+		w.Pass(4 * settleTime)
+		b.wantMembers("n1:alive")
+	})
 }
