@@ -79,7 +79,7 @@ func (q *runningQueries) retry(command func() error) error {
 func (q *runningQueries) shrinkBelow(n int) {
 	for q.len() >= n {
 		now := time.Now()
-		r := q.take(func(r *QueryResponse) bool { return r.hasNoReader(now) })
+		r := q.take(func(r *QueryResponse) bool { return r.mayGiveWay(now) })
 		if r == nil {
 			time.Sleep(roomInterval)
 			continue

@@ -76,11 +76,26 @@ func TestNewQueryDoesNotGiveWayBeforeItIsRead(t *testing.T) {
 		a, b := w.pair()
 		b.respond()
 		a.fill().Close()
+		w.Pass(keepTime)
 		p := &QueryParam{FilterNodes: []string{"n1"}}
 		w.Lose(1)
 		time.AfterFunc(time.Millisecond, func() { w.Lose(0) })
 		first := a.query(p)
 		a.query(p)
 		testutil.Want(t, "responder", (<-first.ResponseCh()).From, "n1")
+	})
+}
+
+func TestClosedQueryIsRepeatedBeforeItGivesWay(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a, b := w.pair()
+		a.fill().Close()
+		w.Pass(keepTime)
+		p := &QueryParam{FilterNodes: []string{"n1"}}
+		w.Lose(1)
+		time.AfterFunc(time.Millisecond, func() { w.Lose(0) })
+		a.query(p).Close()
+		a.query(p).Close()
+		b.wantEvents("query: q", "query: q")
 	})
 }
