@@ -151,7 +151,7 @@ func TestZshCompletes(t *testing.T) {
 // and in the help for programs.
 func TestEveryFlagIsDocumented(t *testing.T) {
 	commands := visible((&program{}).commands())
-	pages := manPages(commands, "2025-05-20")
+	pages, zsh, fish := manPages(commands, "2025-05-20"), zshCompletion(commands), fishCompletion(commands)
 	for _, c := range commands {
 		page := pages["serf-"+c.Name+".1"]
 		if !strings.Contains(pages["serf.1"], roff("serf-"+c.Name)) || !strings.HasPrefix(page, ".TH SERF-"+strings.ToUpper(c.Name)+" 1 ") {
@@ -162,7 +162,7 @@ func TestEveryFlagIsDocumented(t *testing.T) {
 			if !strings.Contains(page, "\n.B "+roff(flagLabel(f.(cli.DocGenerationFlag)))+"\n") {
 				t.Errorf("serf %s -%s is not in the manual", c.Name, name)
 			}
-			if !strings.Contains(zshCompletion(commands), "-"+name) || !strings.Contains(fishCompletion(commands), " -o "+name+" ") {
+			if !strings.Contains(zsh, "-"+name) || !strings.Contains(fish, " -o "+name+" ") {
 				t.Errorf("serf %s -%s is not completed", c.Name, name)
 			}
 			if f.(cli.DocGenerationFlag).GetUsage() == "" {
