@@ -149,6 +149,7 @@ func TestScriptRejectsAUnitInTheEarlierFolder(t *testing.T) {
 	for _, lines := range []string{
 		"ExecStart=/srv/current/shop",
 		"ExecStart=/bin/sh /srv/current/shop",
+		"ExecStart=/srv/current/shop\nBindReadOnlyPaths=/etc/ssl",
 		"ExecStart=/bin/sh -c 'cd /srv/current && exec ./shop'",
 		"ExecStart=/bin/sh shop\nWorkingDirectory=/srv/current",
 		"ExecStart=/bin/sh shop\nWorkingDirectory=-/srv/current/",
@@ -158,6 +159,9 @@ func TestScriptRejectsAUnitInTheEarlierFolder(t *testing.T) {
 		h.wants(h.run("! "+installs("v2")), "shop runs /srv/current, but /etc/serf/apps/http.conf installs to /srv/new shop/current")
 	}
 	h.run("grep v1 /run/shop/shop; test ! -e '/srv/new shop'")
+	h.run("mkdir '/srv/new shop'; ln -s /srv/current '/srv/new shop/current'")
+	h.wants(h.run("! "+installs("v2")), "shop runs /srv/current")
+	h.run("rm -r '/srv/new shop'")
 
 	// Each of these units serves the new folder, although it names the earlier one.
 	const stale = "\nEnvironment=OLD=/srv/current"
