@@ -116,6 +116,10 @@ class Changes(unittest.TestCase):
                 changes = units.compare({name: status}, State(units={name: "earlier"}), files())
                 self.assertRegex(changes.describe()[-1], ending + "$")
 
+    def test_no_release_is_advised_before_the_restart_of_a_socket(self) -> None:
+        changes = units.Changes(outdated=[APP, "a.socket"], sockets={"a.socket": APP})
+        self.assertIn("first restart the changed socket", changes.describe()[0])
+
     def test_a_restored_template_restarts_again(self) -> None:
         stored = started(RENDER)
         changes = units.compare({RENDER: RUNNING}, stored, files("/none/tmpl"))

@@ -30,7 +30,8 @@ class Validate(unittest.TestCase):
 
     def test_accepted(self) -> None:
         for command in ["test -s %s", "test -s '%s'\n", "cmp %s %s", "dd if=%s", "cat - %s",
-                        "grep ' 100%%$' %s", "grep 100% %s", "true %s && false"]:
+                        "grep ' 100%%$' %s", "grep 100% %s", "true %s '|' \\; \"a || b\"",
+                        "sh -c 'true $0 && true $0' %s"]:
             with self.subTest(command):
                 self.assertEqual(self.error_of(command), "")
 
@@ -39,6 +40,11 @@ class Validate(unittest.TestCase):
             with self.subTest(value):
                 self.assertRegex(self.error_of(value),
                                  "^/none/a in serf_files: validate (must be|has an open quote)")
+
+    def test_operators_of_a_shell_are_rejected(self) -> None:
+        for word in "&&", "||", "|", ";":
+            with self.subTest(word):
+                self.assertIn(f"has {word}, but", self.error_of(f"true '%s' {word} 'false'"))
 
     def test_a_failure_names_file_command_and_status_but_no_output(self) -> None:
         for command, message in [("""sh -c 'cat "$0"; cat "$0" >&2; exit 3' %s""", "status 3"),

@@ -14,6 +14,7 @@ from host import Stop
 
 TIMEOUT_SECONDS = 60
 PLACEHOLDER = re.compile("%[s%]")  # As in Ansible, %% is a percent sign.
+QUOTED = re.compile(r"""\\.|'[^']*'|"(\\.|[^"\\])*["]""", re.DOTALL)
 
 
 def parse(command: object) -> str:
@@ -23,6 +24,11 @@ def parse(command: object) -> str:
         shlex.split(command)
     except ValueError:
         raise Stop("validate has an open quote, or ends with a backslash.") from None
+    # A program that ignores further arguments would pass, although the second command never ran.
+    for word in QUOTED.sub("_", command).split():
+        if word in ("&&", "||", "|", ";"):
+            raise Stop(f"validate has {word}, but runs without a shell. Use sh -c, as in: "
+                       "sh -c 'first $0 && second $0' %s")
     return command
 
 
