@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -119,6 +120,9 @@ zpty -d shell
 func TestZshCompletes(t *testing.T) {
 	t.Parallel() // it takes seconds, but little processor time
 	testutil.NeedPrograms(t, "zsh")
+	if out, err := exec.Command("zsh", "-f", "-c", "zmodload zsh/zpty; zpty probe echo; zpty -r probe line; true").CombinedOutput(); err != nil || len(out) > 0 {
+		testutil.NeedFeature(t, "terminals for zsh's zpty", errors.Join(err, errors.New(string(out))))
+	}
 	script, _, _ := runOn("", false, "completion", "zsh")
 	dir := t.TempDir()
 	for name, content := range map[string]string{"_serf": script, "my conf.json": ""} {
@@ -137,6 +141,7 @@ func TestZshCompletes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "zsh", append([]string{"-f", "-c", zshComplete, "zsh", dir}, lines...)...)
+	cmd.WaitDelay = testTimeout
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "TERM=dumb", "SETUP="+strings.TrimSpace(fakeSerf))
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -94,7 +94,7 @@ func TestOtherOutputsGetNoPriorities(t *testing.T) {
 func TestLogOnATerminalIsPlainText(t *testing.T) {
 	t.Parallel()
 	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	testutil.SkipIfHostLacks(t, err)
+	testutil.NeedFeature(t, "terminals", err)
 	defer terminal.Close()
 	number, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPTN)
 	if err == nil {
@@ -107,8 +107,16 @@ func TestLogOnATerminalIsPlainText(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go runAgentOn(t, stdout, map[string]string{"TERM": "xterm"})
-	all, _ := io.ReadAll(terminal) // ends with an error when the other side is closed
+	// Under gVisor, a read does not end when the other side is closed, so a byte marks the end.
+	marker, err := os.OpenFile(stdout.Name(), os.O_WRONLY|unix.O_NOCTTY, 0)
+	testutil.Require(t, err)
+	defer marker.Close()
+	go func() {
+		runAgentOn(t, stdout, map[string]string{"TERM": "xterm"})
+		_, _ = marker.Write([]byte{0})
+	}()
+	all, err := bufio.NewReader(terminal).ReadBytes(0)
+	testutil.Require(t, err)
 	for _, want := range []string{" [WARN] serf: ", " [INFO] agent: "} {
 		if !strings.Contains(string(all), want) {
 			t.Errorf("no %q in\n%q", want, all)

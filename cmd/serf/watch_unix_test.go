@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,7 +25,7 @@ type terminal struct {
 // newTerminal starts a shell with additional environment variables.
 func newTerminal(t *testing.T, width, height int, env ...string) *terminal {
 	t.Helper()
-	testutil.NeedPrograms(t, "tmux")
+	testutil.NeedPrograms(t, "tmux", "bash", "clear")
 	w := &terminal{t, filepath.Join(testutil.ShortTempDir(t), "socket")}
 	t.Cleanup(func() { w.tmux("kill-server") })
 	args := []string{"new-session", "-d", "-x", fmt.Sprint(width), "-y", fmt.Sprint(height), "env", "PS1=shell$ ", "LC_ALL=C.UTF-8"}
@@ -70,6 +71,18 @@ func (w *terminal) mode() string {
 	w.run("clear; stty -g | cksum")
 	sum := regexp.MustCompile(`(?m)^\d+ \d+$`).FindString(w.shows(`^\d+ \d+$`))
 	return sum + w.tmux("display-message", "-p", ", alternate screen #{alternate_on}, cursor #{cursor_flag}, wrap #{wrap_flag}")
+}
+
+// needJobControl skips the rest of the test if Ctrl-Z does not suspend a program.
+func needJobControl(t *testing.T) {
+	t.Helper()
+	w := newTerminal(t, 80, 24)
+	w.run("sh -c 'echo ready; read line'; echo status $?.")
+	w.shows(`^ready$`)
+	w.tmux("send-keys", "C-z", "Enter")
+	if !strings.Contains(w.shows(`status \d+\.`), "Stopped") {
+		testutil.NeedFeature(t, "job control", errors.New("a shell ignores Ctrl-Z"))
+	}
 }
 
 func TestWatchFollowsClusterInTerminal(t *testing.T) {
@@ -134,6 +147,9 @@ func TestWatchRestoresTerminal(t *testing.T) {
 			w.tmux("send-keys", "q")
 		}, 0},
 	} {
+		if tt.name == "Ctrl-Z" {
+			needJobControl(t)
+		}
 		w.run("clear; (echo $BASHPID >" + pidFile + "; exec serf watch -rpc-addr=" + addr + "); echo status $?.")
 		w.shows(`\A1 alive `)
 		tt.end()
