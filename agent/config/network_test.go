@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"strings"
@@ -19,12 +20,30 @@ func withAddresses(bind, iface, advertise string) Config {
 	return c
 }
 
+// needIPv4First skips the rest of the test unless the first address of an interface is always an
+// IPv4 address. Under gVisor, the order varies from call to call.
+func needIPv4First(t *testing.T, name string) {
+	t.Helper()
+	iface, err := net.InterfaceByName(name)
+	testutil.Require(t, err)
+	for range 200 {
+		addrs, err := iface.Addrs()
+		testutil.Require(t, err)
+		if addrs[0].(*net.IPNet).IP.To4() == nil {
+			testutil.NeedFeature(t, "a fixed order of addresses", fmt.Errorf("%s has %v", name, addrs))
+		}
+	}
+}
+
 func TestAdvertisedNetworkReachesTheAgent(t *testing.T) {
 	for _, c := range []Config{
 		withAddresses("0.0.0.0:7000", "", "127.0.0.0/24"),
 		withAddresses("127.0.0.1:7000", "", "127.0.0.0/24"),
 		withAddresses("0.0.0.0:7000", loopback(t), "127.0.0.0/24"),
 	} {
+		if c.Interface != "" {
+			needIPv4First(t, c.Interface)
+		}
 		r, err := c.Resolve()
 		testutil.Require(t, err)
 		testutil.Want(t, "resolved address", r.Advertise.String(), "127.0.0.1:7000")
@@ -55,6 +74,7 @@ func TestNetworkWithoutAnAddressIsOnlyAWarning(t *testing.T) {
 // The key "interface" takes the first address of an interface. If that is not the address in the
 // advertised network, the start would fail with the advised name.
 func TestOnlyAnInterfaceThatSelectsTheAddressIsAdvised(t *testing.T) {
+	needIPv4First(t, loopback(t))
 	lo, err := net.InterfaceByName(loopback(t))
 	testutil.Require(t, err)
 	for _, tt := range []struct {
@@ -95,7 +115,6 @@ func TestMistakesWithNetworksNameTheRemedy(t *testing.T) {
 		{"0.0.0.0", "10.0.0.5/24", "", "hint: remove 'interface' (-iface), and name the network with 'advertise' (-advertise=10.0.0.0/24)"},
 		{"0.0.0.0", "10.0.0.5", "", "hint: name an address with 'bind'"},
 		{"127.0.0.1", "", absentNetwork, "listens only on 127.0.0.1, which is not in the network " + absentNetwork},
-		{"0.0.0.0", lo, absentNetwork, "listens only on 127.0.0.1"},
 		{"0.0.0.0", "", "10.0.0.0/24:7946", "hint: remove the port"},
 		{"0.0.0.0", "", "10.0.0.5/24", "hint: write 10.0.0.0/24 for the whole network, or 10.0.0.5 for this one address"},
 		{"0.0.0.0", "", "fd00::5/64", "or [fd00::5] for this one address"},
@@ -106,7 +125,11 @@ func TestMistakesWithNetworksNameTheRemedy(t *testing.T) {
 		{"0.0.0.0", "", "fe80::/64", "link-local"},
 		{"0.0.0.0", "", "224.0.0.0/4", "multicast"},
 		{"0.0.0.0", "", "::ffff:10.0.0.0/120", "want a form such as 10.0.0.0/24"},
+		{"0.0.0.0", lo, absentNetwork, "listens only on 127.0.0.1"},
 	} {
+		if tt.iface == lo {
+			needIPv4First(t, lo)
+		}
 		c := withAddresses(tt.bind, tt.iface, tt.advertise)
 		if err := c.Check(); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%v: got %v", tt, err)
