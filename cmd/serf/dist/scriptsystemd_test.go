@@ -187,7 +187,7 @@ func TestScriptRejectsAUnitInTheEarlierFolder(t *testing.T) {
 	setFolder("/srv/third")
 	h.run("ln -sfnT /srv/third/current /opt/app")
 	setUnit("ExecStart=/bin/sh /opt/wrapper\nWorkingDirectory=/srv/new shop/current")
-	h.wants(h.run("! "+installs("v3")), "delete /srv/new shop/releases/.service")
+	h.wants(h.run("! "+installs("v3")), "shop runs /srv/new shop/current")
 	h.run("rm '/srv/new shop/releases/.service'")
 	serves("v3")
 	h.run("ln -s api '/srv/new shop/releases/.service'")
