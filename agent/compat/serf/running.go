@@ -29,7 +29,7 @@ type runningQueries struct {
 	list []*QueryResponse // oldest first
 }
 
-func newRunningQueries() *runningQueries { return &runningQueries{turn: make(chan struct{}, 1)} }
+func newRunningQueries() runningQueries { return runningQueries{turn: make(chan struct{}, 1)} }
 
 // start calls send when there is room, and receives the replies in the background.
 func (q *runningQueries) start(send func() (*QueryResponse, error)) (r *QueryResponse, err error) {
