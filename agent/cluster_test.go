@@ -12,6 +12,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 func TestJoinMergesMembers(t *testing.T) {
@@ -247,8 +248,8 @@ func TestSubscriptionDeliversInOrder(t *testing.T) {
 		b := w.start(2)
 		w.join(b, addr(1).String())
 		var got []string
-		for len(got) < 2 {
-			e, err := all.Next(t.Context())
+		for ctx := testutil.HangContext(t); len(got) < 2; {
+			e, err := all.Next(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -260,7 +261,7 @@ func TestSubscriptionDeliversInOrder(t *testing.T) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 		_ = b.Shutdown()
-		e, err := joins.Next(t.Context())
+		e, err := joins.Next(testutil.HangContext(t))
 		if err != nil || e.Type != eventbus.MemberFailed || e.Members[0].Name != "n2" {
 			t.Errorf("got %v, %v; want the failure of n2", e, err)
 		}
@@ -273,7 +274,7 @@ func TestSubscriptionDeliversInOrder(t *testing.T) {
 			t.Errorf("Next after Close: %v", err)
 		}
 		_ = a.Shutdown()
-		for err == nil {
+		for count := testutil.LoopLimit(t, 1000); err == nil; count() {
 			_, err = all.Next(t.Context())
 		}
 		if !errors.Is(err, ErrClosed) {

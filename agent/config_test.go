@@ -118,7 +118,7 @@ func TestChangedReturnsEachStateOfAMember(t *testing.T) {
 
 		// The reader was busy and has missed some views.
 		var got []string
-		for v := since; v.Generation < a.View().Generation; {
+		for v, count := since, testutil.LoopLimit(t, 1000); v.Generation < a.View().Generation; count() {
 			var err error
 			if v, err = a.Changed(t.Context(), v); err != nil {
 				t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // collector collects the events of a subscription.
@@ -113,8 +114,8 @@ func answerAll(agents []*Agent) {
 // that responded.
 func (w *world) read(q *Query) (acks, responses []string) {
 	w.t.Helper()
-	for {
-		x, err := q.Next(w.t.Context())
+	for ctx := testutil.HangContext(w.t); ; {
+		x, err := q.Next(ctx)
 		switch {
 		case err == io.EOF:
 			slices.Sort(acks)

@@ -69,7 +69,8 @@ func ExampleAgent_Leave() {
 
 // Changed returns each new view of the cluster, for example to update a load balancer.
 func ExampleAgent_Changed() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	defer cancel()
 	a, b := startMember("a", nil), startMember("b", nil)
 	defer a.Shutdown()
 	defer b.Shutdown()

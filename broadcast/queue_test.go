@@ -292,13 +292,14 @@ func TestSteadyStateDoesNotAllocate(t *testing.T) {
 	message := make([]byte, 120)
 	names := []string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"}
 	var b Batch
+	count := testutil.LoopLimit(t, 100_000)
 	round := func() {
 		for _, name := range names {
 			if _, err := q.Push(name, message, true); err != nil {
 				t.Fatal(err)
 			}
 		}
-		for q.Len() > 0 {
+		for ; q.Len() > 0; count() {
 			b.Reset()
 			q.Take(&b, 2, 1398, 50)
 		}

@@ -15,7 +15,7 @@ func TestPacerKeepsTheOrderOfABurst(t *testing.T) {
 		}
 	}
 	inFlight, next := 0, 0
-	for p.Len() > 0 {
+	for count := testutil.LoopLimit(t, 1000); p.Len() > 0; count() {
 		for d, ok := p.Next(inFlight); ok; d, ok = p.Next(inFlight) {
 			if want := strconv.Itoa(next); d.Name != want {
 				t.Fatalf("got %s, want %s", d.Name, want)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/sim/testutil"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -71,9 +72,7 @@ func TestDriverJoinsAgentWithDelegateVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	isNode := func(m *agent.Member) bool { return m.Name == "node" }
-	for view := a.View(); !slices.ContainsFunc(view.Members, isNode); {
-		view = must(a.Changed(t.Context(), view))
-	}
+	testutil.Eventually(t, "the agent lists the node", func() bool { return slices.ContainsFunc(a.View().Members, isNode) })
 }
 
 // logLines receives the lines of package log.
@@ -106,10 +105,13 @@ func TestDriverLogsWhatItRejects(t *testing.T) {
 		conn := must(net.Dial(c.network, d.sockets.LocalAddr().String()))
 		defer conn.Close()
 		must(conn.Write(c.data))
-		line := <-lines
-		for !strings.Contains(line, "from "+conn.LocalAddr().String()) {
-			line = <-lines
-		}
+		var line string
+		testutil.Eventually(t, "the log names the sender", func() bool {
+			if len(lines) > 0 {
+				line = <-lines
+			}
+			return strings.Contains(line, "from "+conn.LocalAddr().String())
+		})
 		if !strings.Contains(line, c.want) {
 			t.Errorf("%s: got %q, want %q", c.network, line, c.want)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/sim/testutil"
 	"serf/swim/internal/gossip"
 	"serf/swim/internal/wire"
 )
@@ -40,8 +41,8 @@ func TestFirstGossipIsImmediate(t *testing.T) {
 }
 
 // markForwarded counts one transmit of each new message of q.
-func markForwarded(q *broadcast.Queue) {
-	for q.HasUnsent() {
+func markForwarded(t testing.TB, q *broadcast.Queue) {
+	for count := testutil.LoopLimit(t, 100_000); q.HasUnsent(); count() {
 		q.TakeNew(new(broadcast.Batch), 0, 1<<20, 10, 1)
 	}
 }
@@ -127,7 +128,7 @@ func TestTinyBroadcastsStopAt255Parts(t *testing.T) {
 	for range 1000 {
 		n.queue.Push("", []byte{byte(TypeUser)}, false)
 	}
-	markForwarded(n.queue)
+	markForwarded(t, n.queue)
 	n.HandlePacket(epoch, nonMember, AppendPing(nil, &Ping{Sequence: 1}))
 	p := takePackets(n)
 	want(t, "parts", p[len(p)-1].Batch.Len(), broadcast.BatchLenMax)
@@ -202,9 +203,9 @@ func TestAttachedQueuesGetAQuarterOfCapacity(t *testing.T) {
 			queues[i].Push("", append([]byte{byte(TypeUser), byte(i)}, make([]byte, 1200)...), false)
 			n.queue.Push("", make([]byte, 1200), false)
 		}
-		markForwarded(queues[i])
+		markForwarded(t, queues[i])
 	}
-	markForwarded(n.queue)
+	markForwarded(t, n.queue)
 	var last int
 	for range 16 {
 		handleMessage(t, n, epoch, AppendPing(nil, &Ping{Sequence: 7}))

@@ -1,6 +1,7 @@
 package testutil
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -10,6 +11,13 @@ import (
 // HangTimeout limits a wait in real time. It is meant to end only a hang, so it leaves room for a
 // machine that gives the test a small fraction of a processor.
 const HangTimeout = 3 * time.Minute
+
+// HangContext returns a context that ends with the test, or after HangTimeout.
+func HangContext(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), HangTimeout)
+	t.Cleanup(cancel)
+	return ctx
+}
 
 // Eventually polls the condition until it is true, and fails the test after HangTimeout.
 func Eventually(t testing.TB, what string, condition func() bool) {

@@ -17,6 +17,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/membership/snapshot"
+	"serf/sim/testutil"
 )
 
 // The tests are short by default. Complete runs use -snapshot.kills=200 -snapshot.cuts=20000.
@@ -205,7 +206,7 @@ func TestSyncedRecordsSurvivePowerCut(t *testing.T) {
 			s = newFile(d, snapPath, log, 600) // an agent would not start
 		}
 		d.steps = rng.IntN(120)
-		acknowledged, last := writeUntilPowerCut(s, d, rng)
+		acknowledged, last := writeUntilPowerCut(t, s, d, rng)
 		left := d.powerCut(rng, mode != "plain")
 		text := left.text(snapPath)
 		again := newFile(left, snapPath, log, 600)
@@ -255,10 +256,10 @@ func cutKind(text string, got snapshot.Recovered, acknowledged, last uint64) str
 }
 
 // writeUntilPowerCut returns the last step that was durable and the last one recorded.
-func writeUntilPowerCut(s *File, d *fakeDisk, rng *rand.Rand) (acknowledged, last uint64) {
+func writeUntilPowerCut(t *testing.T, s *File, d *fakeDisk, rng *rand.Rand) (acknowledged, last uint64) {
 	h := newHistory()
 	now := time.Unix(1e9, 0)
-	for {
+	for count := testutil.LoopLimit(t, 1_000_000); ; count() {
 		last++
 		s.Append(h.records(last)...)
 		now = now.Add(time.Second)

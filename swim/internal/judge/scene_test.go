@@ -111,7 +111,7 @@ func (s scene) wantIdle() {
 
 // fillPings leaves no room for further checks.
 func (s scene) fillPings() {
-	for s.Pings.HasRoom() {
+	for count := testutil.LoopLimit(s.t, 100_000); s.Pings.HasRoom(); count() {
 		s.Pings.TestPath(ping.PathTest{To: parttest.Info(9).Addr, Timeout: time.Hour})
 	}
 	s.forget()

@@ -61,7 +61,7 @@ func TestCheckTriesOtherPathsAfterHalfOfItsTime(t *testing.T) {
 func TestUnansweredCheckChangesNoMember(t *testing.T) {
 	p, purpose := parttest.New(4), new(firstAnswer)
 	p.Pings.Start(1, parttest.Info(1), purpose, int64(time.Second), false)
-	for p.Env.Timers.Keyed() > 0 {
+	for count := testutil.LoopLimit(t, 1000); p.Env.Timers.Keyed() > 0; count() {
 		p.Pings.Fire(fireNext(p))
 	}
 	if len(purpose.ended) != 1 || purpose.ended[0].Answered() {

@@ -12,9 +12,9 @@ import (
 
 // earlyPushPulls runs the schedule, and returns the longest delay of each early push/pull in
 // seconds.
-func earlyPushPulls(p *parttest.Parts) []float64 {
+func earlyPushPulls(t *testing.T, p *parttest.Parts) []float64 {
 	var limits []float64
-	for {
+	for count := testutil.LoopLimit(t, 1000); ; count() {
 		p.Schedule.ArmNext()
 		p.Schedule.Expedite()
 		delay := time.Duration(p.Env.Timers.At(timer.PushPull) - p.Env.Now())
@@ -59,7 +59,7 @@ func TestMergeIsFollowedByEarlyPushPullsIfASideHasLearned(t *testing.T) {
 		p.Wait(tt.after)
 		p.Schedule.BeforeMerge(p.Env.Now())
 		requested := p.Schedule.AfterMerge(p.Env.Now(), tt.learned, listed(p, tt.alive))
-		testutil.WantList(t, tt.what, earlyPushPulls(p), tt.limits...)
+		testutil.WantList(t, tt.what, earlyPushPulls(t, p), tt.limits...)
 		testutil.Want(t, tt.what+": requested", requested, len(tt.limits) > 0)
 	}
 }
@@ -71,7 +71,7 @@ func TestInitialSyncEndsWithFewChangesInALargeCluster(t *testing.T) {
 	p.Schedule.AfterMerge(0, 3, append(all, all...)) // a peer that knows more takes nothing away
 	testutil.Want(t, "more while others are due", p.Schedule.AfterMerge(0, 1, all), false)
 	testutil.Want(t, "quiet", p.Schedule.IsQuiet(0, 600), true)
-	testutil.WantList(t, "early push/pulls", earlyPushPulls(p)[:2], 0.5, 0.5)
+	testutil.WantList(t, "early push/pulls", earlyPushPulls(t, p)[:2], 0.5, 0.5)
 	testutil.Want(t, "more afterwards", p.Schedule.AfterMerge(0, 1, all), true)
 	testutil.Want(t, "quiet afterwards", p.Schedule.IsQuiet(0, 600), false)
 }
@@ -81,14 +81,14 @@ func TestEachMergeWithNewMembersRenewsTheEarlyPushPulls(t *testing.T) {
 	p.Schedule.AfterMerge(0, 1, nil)
 	p.Schedule.Start()
 	p.Schedule.AfterMerge(0, 1, nil)
-	testutil.WantList(t, "early push/pulls", earlyPushPulls(p), 2, 2)
+	testutil.WantList(t, "early push/pulls", earlyPushPulls(t, p), 2, 2)
 }
 
 func TestRequestsDoNotAddUpOrDelayAPushPull(t *testing.T) {
 	p := parttest.New(4)
 	p.Schedule.Request(3)
 	p.Schedule.Request(1)
-	testutil.WantList(t, "early push/pulls", earlyPushPulls(p), 2, 2, 2)
+	testutil.WantList(t, "early push/pulls", earlyPushPulls(t, p), 2, 2, 2)
 	p.Env.Timers.Arm(timer.PushPull, 5)
 	p.Schedule.Request(1)
 	testutil.Want(t, "push/pull that is nearly due", p.Env.Timers.At(timer.PushPull), 5)
@@ -140,5 +140,5 @@ func TestOnTimeHasNoInitialSyncAndNoEarlyPushPulls(t *testing.T) {
 	testutil.Want(t, "requested by a merge", p.Schedule.AfterMerge(0, 99, nil), false)
 	testutil.Want(t, "requested by an unknown sender", p.Schedule.NoteUnknownSender(0), false)
 	p.Schedule.Request(3)
-	testutil.WantList(t, "early push/pulls", earlyPushPulls(p))
+	testutil.WantList(t, "early push/pulls", earlyPushPulls(t, p))
 }

@@ -23,7 +23,7 @@ func inOwnProcess(t *testing.T, gogc string) bool {
 	if os.Getenv(marker) != "" {
 		return true
 	}
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=1m")
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), marker+"=1", "GOGC="+gogc)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
@@ -39,9 +39,10 @@ func TestGarbageIsLimitedAfterTheFirstCollection(t *testing.T) {
 	if got := currentGCPercent(); got > firstGCPercent {
 		t.Fatalf("GOGC is %d at the start, want at most %d", got, firstGCPercent)
 	}
-	for currentGCPercent() != gcPercent { // or until the timeout of the process
+	testutil.Eventually(t, "GOGC has its final value", func() bool {
 		runtime.GC()
-	}
+		return currentGCPercent() == gcPercent
+	})
 }
 
 func TestGOGCOfTheOperatorWins(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 // awaitMessage reads the messages of an agent until one matches expr.
 func awaitMessage(t *testing.T, manager *net.UnixConn, expr string) {
 	t.Helper()
-	testutil.Require(t, manager.SetReadDeadline(time.Now().Add(30*time.Second)))
+	testutil.Require(t, manager.SetReadDeadline(time.Now().Add(testutil.HangTimeout)))
 	re, b := regexp.MustCompile(expr), make([]byte, 4096)
 	for {
 		n, err := manager.Read(b)
@@ -66,10 +66,7 @@ func joinSecond(t *testing.T, first *agent.Agent) *agent.Agent {
 	t.Cleanup(func() { _ = second.Shutdown() })
 	_, err = second.Join(t.Context(), []string{first.View().Local.Addr.String()}, false)
 	testutil.Require(t, err)
-	for view := first.View(); len(view.Members) < 2; {
-		view, err = first.Changed(t.Context(), view)
-		testutil.Require(t, err)
-	}
+	testutil.Eventually(t, "n1 lists n2", func() bool { return len(first.View().Members) == 2 })
 	return second
 }
 
