@@ -19,6 +19,9 @@ import (
 // Cache is a distributed cache of values that never change. Each key belongs to one member, which
 // computes its value once. Other members request it over HTTP.
 type Cache struct {
+	// Timeout limits a request to the owner of a key. The default is one second.
+	Timeout time.Duration
+
 	agent   *agent.Agent
 	compute func(key string) string
 	values  sync.Map
@@ -39,7 +42,7 @@ func NewCache(
 		a.Shutdown()
 		return nil, err
 	}
-	return &Cache{agent: a, compute: compute}, nil
+	return &Cache{Timeout: time.Second, agent: a, compute: compute}, nil
 }
 
 // owner returns the member with the highest hash for key, or nil if there is none. When a member
@@ -59,7 +62,7 @@ func (c *Cache) owner(key string) (owner *agent.Member) {
 // it has just failed, this member computes the value itself.
 func (c *Cache) Get(ctx context.Context, key string) (string, error) {
 	if owner := c.owner(key); owner != nil && owner.Name != c.agent.Name() {
-		value, err := fetch(ctx, "http://"+owner.Tags["http"]+"/?key="+url.QueryEscape(key))
+		value, err := c.fetch(ctx, "http://"+owner.Tags["http"]+"/?key="+url.QueryEscape(key))
 		if err == nil || ctx.Err() != nil {
 			return value, err
 		}
@@ -67,8 +70,8 @@ func (c *Cache) Get(ctx context.Context, key string) (string, error) {
 	return c.local(key), nil
 }
 
-func fetch(ctx context.Context, url string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+func (c *Cache) fetch(ctx context.Context, url string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -97,7 +100,8 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // A distributed cache that finds the owner of a key by consistent hashing.
 func Example_cache() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	defer cancel()
 	var members []*Cache
 	var servers []*httptest.Server
 	var seeds []string
@@ -113,12 +117,13 @@ func Example_cache() {
 			panic(err)
 		}
 		defer c.agent.Shutdown()
+		c.Timeout = time.Minute // so that a busy machine prints the same output
 		server.Config.Handler = c
 		server.Start()
 		members, servers, seeds = append(members, c), append(servers, server), []string{c.agent.LocalAddr().String()}
 	}
 	for _, c := range members { // wait until all members know each other
-		for v := c.agent.View(); len(v.Members) < len(members); v, _ = c.agent.Changed(ctx, v) {
+		for v := c.agent.View(); ctx.Err() == nil && len(v.Members) < len(members); v, _ = c.agent.Changed(ctx, v) {
 		}
 	}
 	for _, c := range members {

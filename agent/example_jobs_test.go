@@ -33,13 +33,9 @@ func work(ctx context.Context, a *agent.Agent, queries *agent.Subscription) {
 
 var errNoWorker = errors.New("no worker responds")
 
-// run runs a job of up to 1 KiB on the worker with the fewest jobs. It may take a minute. If the
-// worker fails, the caller can run the job again, which must then be safe.
-func run(ctx context.Context, a *agent.Agent, job string) (string, error) {
-	worker, err := findWorker(ctx, a)
-	if err != nil {
-		return "", err
-	}
+// run runs a job of up to 1 KiB on a worker. It may take a minute. If the worker fails, the caller
+// can run the job again, which must then be safe.
+func run(ctx context.Context, a *agent.Agent, worker, job string) (string, error) {
 	result, err := a.Query(ctx, agent.QueryParams{
 		Name: "run", Payload: []byte(job), Nodes: []string{worker}, Timeout: time.Minute,
 		RelayFactor: 3, // so that packet loss does not look like a failure
@@ -54,10 +50,10 @@ func run(ctx context.Context, a *agent.Agent, job string) (string, error) {
 }
 
 // findWorker returns the worker with the fewest jobs. It ignores workers that do not respond within
-// a second.
-func findWorker(ctx context.Context, a *agent.Agent) (best string, err error) {
+// the timeout. A hung worker delays each call that long, so a second suits most sites.
+func findWorker(ctx context.Context, a *agent.Agent, timeout time.Duration) (best string, err error) {
 	loads, err := a.Query(ctx, agent.QueryParams{
-		Name: "load", Tags: map[string]string{"role": "^worker$"}, Timeout: time.Second,
+		Name: "load", Tags: map[string]string{"role": "^worker$"}, Timeout: timeout,
 	})
 	if err != nil {
 		return "", err
@@ -104,7 +100,11 @@ func Example_jobs() {
 		}
 	}
 	for _, job := range []string{"resize a.png", "resize b.png"} {
-		fmt.Println(run(ctx, scheduler, job))
+		worker, err := findWorker(ctx, scheduler, time.Minute)
+		if err != nil {
+			panic(err)
+		}
+		fmt.Println(run(ctx, scheduler, worker, job))
 	}
 	// Output:
 	// done: resize a.png <nil>

@@ -116,7 +116,8 @@ func (s *Silences) Merge(_ string, state []byte, _ bool) {
 
 // A replicated key-value state, like the silences of an alert manager.
 func Example_state() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	defer cancel()
 	start := func(name string, seeds ...string) *Silences {
 		cfg := agent.Default(name)
 		cfg.Bind = netip.MustParseAddrPort("127.0.0.1:0")

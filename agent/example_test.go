@@ -16,7 +16,8 @@ func Example() {
 	other := startMember("db1", nil)
 	defer other.Shutdown()
 
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	defer cancel()
 	cfg := agent.Default("web1")
 	cfg.Seeds = []string{other.LocalAddr().String()}  // usually host names
 	cfg.Bind = netip.MustParseAddrPort("127.0.0.1:0") // default: port 7946 of all addresses
@@ -49,7 +50,8 @@ func Example() {
 
 // A member that leaves is not reported as failed.
 func ExampleAgent_Leave() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	defer cancel()
 	a, b := startMember("a", nil), startMember("b", nil)
 	defer a.Shutdown()
 	defer b.Shutdown()
@@ -119,7 +121,8 @@ func ExampleConfig() {
 
 // A member sends a query and reads the responses.
 func ExampleAgent_Query() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	defer cancel()
 	a, b := startMember("a", nil), startMember("b", nil)
 	defer a.Shutdown()
 	defer b.Shutdown()
@@ -134,7 +137,7 @@ func ExampleAgent_Query() {
 		}
 	}()
 
-	q, err := a.Query(ctx, agent.QueryParams{Name: "serving", Nodes: []string{"b"}})
+	q, err := a.Query(ctx, agent.QueryParams{Name: "serving", Nodes: []string{"b"}, Timeout: time.Minute})
 	if err != nil {
 		panic(err)
 	}

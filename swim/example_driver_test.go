@@ -227,6 +227,7 @@ func must[T any](v T, err error) T {
 
 // Three nodes join over UDP and TCP. One stops, and the others report it.
 func Example_driver() {
+	defer time.AfterFunc(3*time.Minute, func() { panic("an event is missing") }).Stop()
 	joined, failed := make(chan string, 64), make(chan string, 64)
 	var all []*driver
 	for _, name := range []string{"a", "b", "c"} {

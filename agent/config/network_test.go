@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"net"
 	"net/netip"
 	"strings"
@@ -21,18 +20,10 @@ func withAddresses(bind, iface, advertise string) Config {
 }
 
 // needIPv4First skips the rest of the test unless the first address of an interface is always an
-// IPv4 address. Under gVisor, the order varies from call to call.
+// IPv4 address.
 func needIPv4First(t *testing.T, name string) {
 	t.Helper()
-	iface, err := net.InterfaceByName(name)
-	testutil.Require(t, err)
-	for range 200 {
-		addrs, err := iface.Addrs()
-		testutil.Require(t, err)
-		if addrs[0].(*net.IPNet).IP.To4() == nil {
-			testutil.NeedFeature(t, "a fixed order of addresses", fmt.Errorf("%s has %v", name, addrs))
-		}
-	}
+	testutil.NeedFeature(t, "a fixed order of addresses", testutil.ProbeIPv4First(name))
 }
 
 func TestAdvertisedNetworkReachesTheAgent(t *testing.T) {

@@ -17,6 +17,7 @@ func startAgent(t *testing.T) *agent.Agent {
 	t.Helper()
 	cluster := membership.DefaultLocal()
 	cluster.Swim.Name = "a"
+	cluster.QueryTimeoutMult = int(hangTimeout / cluster.Swim.GossipInterval) // for key operations
 	a, err := agent.Start(agent.Config{Cluster: cluster, Bind: netip.MustParseAddrPort("127.0.0.1:0")})
 	if err != nil {
 		t.Fatal(err)

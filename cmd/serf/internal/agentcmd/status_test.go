@@ -59,7 +59,7 @@ func runManaged(t *testing.T, signals chan os.Signal, onReady func(*agent.Agent)
 
 // joinSecond starts the member n2, and waits until first lists it.
 func joinSecond(t *testing.T, first *agent.Agent) *agent.Agent {
-	config := agent.DefaultLocal("n2")
+	config := agent.Default("n2")
 	config.Bind = netip.MustParseAddrPort("127.0.0.1:0")
 	second, err := agent.Start(config)
 	testutil.Require(t, err)
