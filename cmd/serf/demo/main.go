@@ -88,7 +88,7 @@ Open http://{page} in a browser, and paste these commands into another terminal.
     serf members
 2. Drain {web}, and watch here how "serf render" takes it out of the load balancer's list:
     serf tags -rpc-addr={web rpc} -set drain_http=disk
-3. End the drain:
+3. End the drain. {web} returns to the list within 10 s:
     serf tags -rpc-addr={web rpc} -delete drain_http
 4. Release a version, on one web server after another:
     ` + releaseCommand + `v2
