@@ -10,10 +10,11 @@ import (
 )
 
 func TestHandlerAndStreamSeeAJoinWithTagsAndAPrune(t *testing.T) {
+	t.Parallel()
 	hosts := t.TempDir()
 	handler := `member-join,member-leave,member-failed=cd ` + hosts + `; cut -f 1 | while read -r name; do
 		if [ "$SERF_EVENT" = member-join ]; then touch "$name"; else rm -f "$name"; fi; done`
-	n1, n2 := startAgent(program{}, "n1", "-event-handler="+handler), startAgent(program{}, "n2")
+	n1, n2 := startAgent(program{}, "n1", slowProbes, "-event-handler="+handler), startAgent(program{}, "n2")
 	first, second := n1.awaitOutput(t, banner), n2.awaitOutput(t, banner)
 	monitor := start(program{}, "monitor", "-rpc-addr="+first[2], "-format=json")
 	t.Cleanup(func() {

@@ -46,6 +46,10 @@ func startAgent(p program, name string, args ...string) *runningCommand {
 	return start(p, append([]string{"agent", "-node=" + name, "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"}, args...)...)
 }
 
+// slowProbes is for an agent that must detect a failure. After a stall of one probe interval, an
+// agent distrusts its probes, and on a busy machine it can stall for a second again and again.
+const slowProbes = "-probe-interval=5s"
+
 // startCommand runs a command with a terminal as standard error.
 func startCommand(args ...string) *runningCommand { return start(program{terminal: true}, args...) }
 
