@@ -69,12 +69,11 @@ func TestAgentLosesNoLineInAFullPipe(t *testing.T) {
 	stop := make(chan os.Signal, 1)
 	p := program{stdout: w, stderr: io.Discard, getenv: func(string) string { return "" }, signals: stop}
 	go func() {
-		p.run(t.Context(), []string{"agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"})
+		p.run(t.Context(), []string{"agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0", "-leave-timeout=" + testTimeout.String()})
 		_ = w.Close()
 	}()
-	stop <- os.Interrupt
 	var out bytes.Buffer
-	read(&out)
+	read(io.MultiWriter(&out, interruptAfterStart(t, stop)))
 	for _, want := range []string{"Starting Serf agent...", "EventMemberJoin: n1", "EventMemberLeave: n1"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q:\n%s", want, &out)

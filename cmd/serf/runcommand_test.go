@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -43,7 +45,36 @@ func start(p program, args ...string) *runningCommand {
 
 // startAgent runs "serf agent" with args. By default, the system chooses its ports.
 func startAgent(p program, name string, args ...string) *runningCommand {
-	return start(p, append([]string{"agent", "-node=" + name, "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"}, args...)...)
+	return start(p, append([]string{"agent", "-node=" + name, "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"}, withLongTimeouts(args)...)...)
+}
+
+// withLongTimeouts adds timeouts to the flags of an agent, unless they have them. A leave with one
+// peer takes most of the default timeout, and more on a busy machine.
+func withLongTimeouts(args []string) []string {
+	for _, prefix := range []string{"-leave-timeout=", "-broadcast-timeout="} {
+		if !slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, prefix) }) {
+			args = append([]string{prefix + testTimeout.String()}, args...)
+		}
+	}
+	return args
+}
+
+// interruptAfterStart sends an interrupt when the banner of an agent has been written to the
+// result. After an earlier interrupt, the agent would give up a start that takes 2 s.
+func interruptAfterStart(t *testing.T, signals chan<- os.Signal) io.Writer {
+	a := &runningCommand{out: newTranscript(), exited: make(chan struct{})}
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		if _, err := a.waitForOutput(banner); err != nil {
+			t.Error(err)
+		}
+		signals <- os.Interrupt
+	})
+	t.Cleanup(func() {
+		close(a.exited)
+		waiting.Wait()
+	})
+	return a.out
 }
 
 // slowProbes is for an agent that must detect a failure. After a stall of one probe interval, an

@@ -109,7 +109,7 @@ func startProgram(t *testing.T, args ...string) (cmd *exec.Cmd, stdout io.ReadCl
 // also returns this output.
 func startProgramUntil(t *testing.T, expr string, args ...string) (cmd *exec.Cmd, stdout io.ReadCloser, kill *time.Timer, text string) {
 	t.Helper()
-	args = append([]string{"agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0", "-log-level=trace"}, args...)
+	args = append([]string{"agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0", "-log-level=trace"}, withLongTimeouts(args)...)
 	cmd = exec.Command("serf", args...)
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
@@ -278,7 +278,7 @@ func TestSignalsDuringTheFirstJoinAreHandled(t *testing.T) {
 func TestOtherSignalsDoNotInterruptLeave(t *testing.T) {
 	n1 := startAgent(program{}, "n1")
 	defer n1.stop()
-	n2 := startAgent(program{}, "n2", "-leave-timeout="+testTimeout.String(), "-join="+n1.awaitOutput(t, banner)[1])
+	n2 := startAgent(program{}, "n2", "-join="+n1.awaitOutput(t, banner)[1])
 	defer n2.stop()
 	n1.awaitOutput(t, "EventMemberJoin: n2")
 	n2.awaitOutput(t, banner) // a signal would end its join
