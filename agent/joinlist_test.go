@@ -300,14 +300,14 @@ func (s *dnsServer) answer(query []byte, sizeMax int) []byte {
 		m.RCode = dnsmessage.RCodeNameError
 	}
 	for _, ip := range addrs {
-		if m.Questions[0].Type == dnsmessage.TypeA {
-			h := dnsmessage.ResourceHeader{Name: m.Questions[0].Name, Class: dnsmessage.ClassINET}
-			m.Answers = append(m.Answers, dnsmessage.Resource{Header: h, Body: &dnsmessage.AResource{A: ip.As4()}})
-		}
+		h := dnsmessage.ResourceHeader{Name: m.Questions[0].Name, Class: dnsmessage.ClassINET}
+		m.Answers = append(m.Answers, dnsmessage.Resource{Header: h, Body: &dnsmessage.AResource{A: ip.As4()}})
 	}
 	b, _ := m.Pack()
-	if len(b) > sizeMax {
-		m.Truncated, m.Answers = true, nil
+	// Go asks for A and AAAA records concurrently, and reports the later error, so truncate both.
+	m.Truncated = len(b) > sizeMax
+	if m.Truncated || m.Questions[0].Type != dnsmessage.TypeA {
+		m.Answers = nil
 		b, _ = m.Pack()
 	}
 	return b
