@@ -122,7 +122,7 @@ func commandRunner(t *testing.T) func(line string, stdout, stderr io.Writer) int
 		t.Fatal(err)
 	}
 	a := startAgent(program{}, "n1", "-encrypt-file="+keyFile, "-keyring-file="+keyFile+"ring.json",
-		"-event-handler=query:ok=true", "-tag=port_ok=1", "-check=ok=exec:true")
+		"-event-handler=query:ok=true", "-tag=port_ok=1", "-check=ok=exec:true", slowChecks)
 	t.Cleanup(func() {
 		a.stop()
 		<-a.exited

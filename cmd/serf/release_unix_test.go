@@ -33,7 +33,7 @@ func startReleaseServer(t *testing.T) releaseServer {
 	public, err := os.ReadFile(key + ".pub")
 	testutil.Require(t, err)
 	testutil.Require(t, os.WriteFile(allowed, append([]byte("ci "), public...), 0o600))
-	agent := startAgent(program{}, "n1", "-tag=port_db=1", "-check=db=exec:true", "-http-addr=127.0.0.1:0",
+	agent := startAgent(program{}, "n1", "-tag=port_db=1", "-check=db=exec:true", slowChecks, "-http-addr=127.0.0.1:0",
 		"-allowed-signers-file="+allowed, "-release-file="+filepath.Join(dir, "releases"),
 		"-event-handler=release:db=if grep hangs; then exec sleep 600; fi")
 	t.Cleanup(func() {

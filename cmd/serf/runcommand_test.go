@@ -77,6 +77,9 @@ func interruptAfterStart(t *testing.T, signals chan<- os.Signal) io.Writer {
 	return a.out
 }
 
+// slowChecks is for an agent whose checks must pass. The interval is also their timeout.
+const slowChecks = "-check-interval=1m"
+
 // slowProbes is for an agent that must detect a failure. After a stall of one probe interval, an
 // agent distrusts its probes, and on a busy machine it can stall for a second again and again.
 const slowProbes = "-probe-interval=5s"

@@ -98,7 +98,7 @@ func TestSignalsDuringDrainStartNoScript(t *testing.T) {
 	}
 	defer service.Close()
 	_, port, _ := net.SplitHostPort(service.Addr().String())
-	a := startAgent(program{}, "n1", "-event-handler=query:deploy=true", "-tag=port_db="+port, "-check=db=tcp")
+	a := startAgent(program{}, "n1", "-event-handler=query:deploy=true", "-tag=port_db="+port, "-check=db=tcp", slowChecks)
 	defer func() {
 		a.stop()
 		<-a.exited
