@@ -11,6 +11,9 @@ import (
 )
 
 // In these tests, v1.2.3 stands for a version that passes its check, and that the operator rejects.
+//
+// No rollback has a shorter drain than the default. A rollback does not wait for load balancers,
+// and serf render can take 2 s and a reload to remove a server, so requests would fail.
 func TestRollbacksOnBadDays(t *testing.T) {
 	t.Parallel()
 	for name, incidents := range map[string][]func(*wholeSite){
@@ -49,7 +52,7 @@ func rollBackWithAFullDisk(w *wholeSite) {
 	web3.sh(`cp -a /var/lib/serf state; mount -t tmpfs -o size=256k tmpfs /var/lib/serf; cp -a state/. /var/lib/serf
 		cat /dev/zero >/var/lib/serf/filler || true`)
 	w.release("-dry-run v1.2.2", 0, `ready +web1`, `skipped +web3 +cannot write release_file`)
-	w.release("-drain=2s v1.2.2", 3, `skipped +web3 +cannot write release_file`, "Released v1.2.2 on 2 of 3 servers",
+	w.release("v1.2.2", 3, `skipped +web3 +cannot write release_file`, "Released v1.2.2 on 2 of 3 servers",
 		"Serving now: v1.2.2 on web1, web2")
 	web3.sh("rm /var/lib/serf/filler")
 	w.awaitRelease("v1.2.2", allServers)
@@ -82,7 +85,7 @@ func rollBackDuringAStutter(w *wholeSite) {
 	if repeat == nil {
 		w.Fatalf("the ending names no repeat:\n%s", output)
 	}
-	w.runJob(strings.Replace(repeat[1], "-drain=8s", "-drain=2s -healthy-for=0", 1), 0)
+	w.runJob(strings.Replace(repeat[1], "-drain=8s", "-drain=8s -healthy-for=0", 1), 0)
 	w.awaitRelease("v1.2.2", allServers)
 }
 
