@@ -76,6 +76,7 @@ func (p *program) runAgent(c *cli.Context, paths []string) error {
 		Version:     version,
 		Signals:     p.signals,
 		SyslogPaths: p.syslogPaths,
+		ShortWaits:  p.shortWaits,
 	}
 	status := 0
 	switch {

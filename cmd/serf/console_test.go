@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -148,8 +147,8 @@ func (brokenPipe) Write([]byte) (int, error) { return 0, syscall.EPIPE }
 func TestAgentIgnoresWriteErrors(t *testing.T) {
 	t.Parallel()
 	signals := make(chan os.Signal, 1)
-	stdout := io.MultiWriter(interruptAfterStart(t, signals), brokenPipe{})
-	p := &program{stdout: stdout, stderr: new(bytes.Buffer), signals: signals, getenv: func(string) string { return "" }}
+	signals <- os.Interrupt
+	p := &program{stdout: brokenPipe{}, stderr: new(bytes.Buffer), signals: signals, shortWaits: testTimeout, getenv: func(string) string { return "" }}
 	args := []string{"agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0", "-leave-timeout=" + testTimeout.String()}
 	if status := p.run(t.Context(), args); status != 0 {
 		t.Errorf("status %d after a graceful leave, want 0; standard error: %s", status, p.stderr)

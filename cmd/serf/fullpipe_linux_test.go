@@ -67,13 +67,14 @@ func TestAgentLosesNoLineInAFullPipe(t *testing.T) {
 	t.Parallel()
 	w, read := fullPipe(t)
 	stop := make(chan os.Signal, 1)
-	p := program{stdout: w, stderr: io.Discard, getenv: func(string) string { return "" }, signals: stop}
+	p := program{stdout: w, stderr: io.Discard, getenv: func(string) string { return "" }, signals: stop, shortWaits: testTimeout}
 	go func() {
 		p.run(t.Context(), []string{"agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0", "-leave-timeout=" + testTimeout.String()})
 		_ = w.Close()
 	}()
+	stop <- os.Interrupt
 	var out bytes.Buffer
-	read(io.MultiWriter(&out, interruptAfterStart(t, stop)))
+	read(&out)
 	for _, want := range []string{"Starting Serf agent...", "EventMemberJoin: n1", "EventMemberLeave: n1"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q:\n%s", want, &out)

@@ -23,11 +23,14 @@ func TestCommandsTimeOut(t *testing.T) {
 	addr := serve(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
 	for _, args := range networkCommands {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
-			t.Parallel() // each waits as long as a busy machine may take to dial
-			out, hints, status := runAgainst(addr, 3*time.Second, args...)
-			if status != 1 || !strings.HasPrefix(out, "Error connecting to Serf agent: ") ||
-				!strings.HasPrefix(hints, "hint: no response from ") {
-				t.Errorf("exit status %d, printed %q and %q", status, out, hints)
+			t.Parallel()
+			// The result is the same if the timeout already ends the dial, as on a busy machine.
+			for _, timeout := range []time.Duration{time.Nanosecond, time.Second} {
+				out, hints, status := runAgainst(addr, timeout, args...)
+				if status != 1 || !strings.HasPrefix(out, "Error connecting to Serf agent: ") ||
+					!strings.HasPrefix(hints, "hint: no response from ") {
+					t.Errorf("timeout %v: exit status %d, printed %q and %q", timeout, status, out, hints)
+				}
 			}
 		})
 	}
@@ -57,7 +60,8 @@ func TestQueryEndsWhenAgentHangs(t *testing.T) {
 			_, _ = c.Write([]byte("\x82\xa5Error\xa0\xa3Seq" + string(rune(seq))))
 		}
 	})
-	out, hints, status := runAgainst(addr, 3*time.Second, "query", "-timeout=1ms", "up")
+	// With the flag, the short timeout applies only to the end of the query.
+	out, hints, status := runAgainst(addr, time.Millisecond, "query", "-rpc-timeout="+testTimeout.String(), "-timeout=1ms", "up")
 	want := "Query 'up' dispatched\nTotal Acks: 0\nTotal Responses: 0\nError receiving responses: " + errQueryOverdue.Error() + "\n"
 	if status != 1 || out != want || !strings.HasPrefix(hints, "hint: no response from ") {
 		t.Errorf("exit status %d, printed %q and %q, want %q and a hint", status, out, hints, want)

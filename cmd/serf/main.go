@@ -32,8 +32,12 @@ func main() {
 // runLine executes one command line, args, without the name of the program, and returns the exit
 // status. When ctx ends, an agent stops without leaving.
 func runLine(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	p := &program{stdin: stdin, stdout: stdout, stderr: stderr, getenv: os.Getenv, environ: os.Environ()}
-	return p.run(ctx, args)
+	return newProgram(stdin, stdout, stderr).run(ctx, args)
+}
+
+// newProgram returns a program with the environment of this process.
+func newProgram(stdin io.Reader, stdout, stderr io.Writer) *program {
+	return &program{stdin: stdin, stdout: stdout, stderr: stderr, getenv: os.Getenv, environ: os.Environ()}
 }
 
 // program is one call of the command line tool.
@@ -57,6 +61,8 @@ type program struct {
 	syslogPaths []string
 	// rpcTimeout replaces the default timeout for requests that the agent answers from memory.
 	rpcTimeout time.Duration
+	// shortWaits replaces endingTimeout, lastListTimeout and those of agentcmd.Command.ShortWaits.
+	shortWaits time.Duration
 	// terminal makes standard error count as a terminal.
 	terminal bool
 }

@@ -41,8 +41,8 @@ func TestHandlerAndStreamSeeAJoinWithTagsAndAPrune(t *testing.T) {
 	n2.stop()
 	n1.awaitOutput(t, "EventMemberFailed: n2")
 	serf(first[2], "force-leave", "-prune", "n2")
-	// A member-leave lies between these only if the prune follows within a second. The tests of
-	// eventbus.Coalescer check both cases in virtual time.
+	// A member-leave lies between these only if the prune follows within a second. In package
+	// handler, TestHandlerAndStreamSeeTheLeaveOfAPrune checks that in virtual time.
 	monitor.awaitOutput(t, `(?s)"member-failed".*"member-reap"`)
 	testutil.Eventually(t, "the handler has removed n2", func() bool { return !isListed() })
 }

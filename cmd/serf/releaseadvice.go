@@ -75,7 +75,7 @@ const endingTimeout = 2 * time.Second
 
 // lastOverview returns what the servers report in time, also if ctx has ended.
 func (p *program) lastOverview(ctx context.Context, r run.Release) run.ReleaseOverview {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(p.rpcTimeout, endingTimeout))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(p.rpcTimeout, p.shortWaits, endingTimeout))
 	defer cancel()
 	overview, _ := r.Overview(ctx) // after an error, it has the servers that have replied
 	return overview

@@ -117,7 +117,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	if errors.Is(err, errNotRead) {
 		return exit{status: exitStarted} // out is still in use, and a message would block, too
 	}
-	left.addLate(c.Context, client, selection, command.Members)
+	left.addLate(c.Context, cmp.Or(p.shortWaits, lastListTimeout), client, selection, command.Members)
 	out.finish(left.lines())
 	p.hintAfterRun(c, command.Name, out.results, signer.Tried)
 	return p.runExit(out, err)

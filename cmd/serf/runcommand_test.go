@@ -2,9 +2,9 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -33,6 +33,7 @@ func start(p program, args ...string) *runningCommand {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &runningCommand{out: newTranscript(), signals: make(chan os.Signal, 4), stop: cancel, exited: make(chan struct{})}
 	p.stdin, p.stdout, p.stderr, p.signals = strings.NewReader(""), c.out, c.out, c.signals
+	p.shortWaits = cmp.Or(p.shortWaits, testTimeout)
 	if p.getenv == nil {
 		p.getenv = func(string) string { return "" }
 	}
@@ -57,24 +58,6 @@ func withLongTimeouts(args []string) []string {
 		}
 	}
 	return args
-}
-
-// interruptAfterStart sends an interrupt when the banner of an agent has been written to the
-// result. After an earlier interrupt, the agent would give up a start that takes 2 s.
-func interruptAfterStart(t *testing.T, signals chan<- os.Signal) io.Writer {
-	a := &runningCommand{out: newTranscript(), exited: make(chan struct{})}
-	var waiting sync.WaitGroup
-	waiting.Go(func() {
-		if _, err := a.waitForOutput(banner); err != nil {
-			t.Error(err)
-		}
-		signals <- os.Interrupt
-	})
-	t.Cleanup(func() {
-		close(a.exited)
-		waiting.Wait()
-	})
-	return a.out
 }
 
 // slowChecks is for an agent whose checks must pass. The interval is also their timeout.

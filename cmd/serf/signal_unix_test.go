@@ -45,17 +45,8 @@ func TestSignalsReachAProcess(t *testing.T) {
 
 // Terminals, supervisors and timeout(1) send a signal to a process and to its group. That is not a
 // second request, which would end the leave.
-// A busy machine can separate the signals by more than the agent allows, so one success is enough.
 func TestSignalThatArrivesTwiceDoesNotInterruptLeave(t *testing.T) {
-	for range 10 {
-		if leavesAfterTwoSignals(t) {
-			return
-		}
-	}
-	t.Error("the second signal always interrupted the leave")
-}
-
-func leavesAfterTwoSignals(t *testing.T) bool {
+	t.Setenv(longWaitsVariable, "1")
 	n2 := startAgent(program{}, "n2") // the leave waits for other members
 	defer n2.stop()
 	cmd, stdout, kill := startProgram(t, "-join="+n2.awaitOutput(t, banner)[1])
@@ -67,12 +58,11 @@ func leavesAfterTwoSignals(t *testing.T) bool {
 			t.Fatal(err)
 		}
 	}
-	_, _ = io.ReadAll(stdout)
-	if cmd.Wait() != nil {
-		return false
+	out, _ := io.ReadAll(stdout)
+	if err := cmd.Wait(); err != nil {
+		t.Fatalf("%v; output:\n%s", err, out)
 	}
 	n2.awaitOutput(t, "EventMemberLeave: n1")
-	return true
 }
 
 // TestAgentContinuesWithoutReader closes the reading end of the agent's output, or stops reading.

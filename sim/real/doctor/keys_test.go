@@ -169,6 +169,14 @@ func TestKeysAndLabels(t *testing.T) {
 		"missed-label-step": missedLabelStep,
 		"other-key":         func(w *world) { joinsWithKey(w, "another encryption key", w.keyFlag(key1)) },
 		"no-key":            func(w *world) { joinsWithKey(w, "this agent has none") },
+		// With a keyring file, another key file alone would change nothing.
+		"other-keyring": func(w *world) {
+			w.startWithKeyrings(1)
+			other := w.Add(process.Ours, w.keyFlag(key2), "-keyring-file="+filepath.Join(w.TempDir(), "keyring"))
+			w.Join(other)
+			w.replaceKeys(w.diagnose(other, "^fail key: .*: another encryption key than that of this agent => "))
+			w.AwaitAgreement()
+		},
 		"other-label": func(w *world) {
 			m := w.start(3, "-cluster-label=prod")
 			w.restart(m[2:], "-cluster-label=test")

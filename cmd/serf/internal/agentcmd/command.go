@@ -15,6 +15,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"time"
 
 	"serf/agent/config"
 )
@@ -48,6 +49,9 @@ type Command struct {
 	Signals <-chan os.Signal
 	// SyslogPaths replaces journal.SyslogPaths in tests.
 	SyslogPaths []string
+	// ShortWaits replaces startTimeout, repeatWindow, printTimeout and flushTimeout in tests, which
+	// a busy machine can delay for longer.
+	ShortWaits time.Duration
 
 	onReady func() // if not nil, it is called when the agent has started
 }

@@ -2,6 +2,7 @@ package agentcmd
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -20,6 +21,7 @@ type console struct {
 	journald bool           // systemd's journal reads w
 	json     bool           // print JSON objects; must be set before the first output
 	hidden   *secret.Filter // may be nil
+	timeout  time.Duration  // 0: printTimeout
 
 	mu     sync.Mutex
 	closed bool // nothing more is printed
@@ -32,7 +34,7 @@ type console struct {
 var _ journal.LineWriter = (*console)(nil)
 
 func (c Command) newConsole() *console {
-	return &console{w: c.Stdout, journald: isJournald(c.Stdout, c.Getenv("JOURNAL_STREAM"))}
+	return &console{w: c.Stdout, journald: isJournald(c.Stdout, c.Getenv("JOURNAL_STREAM")), timeout: c.ShortWaits}
 }
 
 // output prints a message with the prefix "==> ". Warnings and errors also go to the log.
@@ -206,7 +208,7 @@ func (c *console) print(level journal.Level, prefix, text string) {
 	}()
 	select {
 	case <-printed:
-	case <-time.After(printTimeout):
+	case <-time.After(cmp.Or(c.timeout, printTimeout)):
 	}
 }
 
@@ -238,6 +240,8 @@ func addPriority(level journal.Level, text string) string {
 
 // flushTimeout is how long an agent that exits waits until its last log lines have been read.
 const flushTimeout = 2 * time.Second
+
+func (a *agentProcess) flushLog() { a.log.Flush(cmp.Or(a.command.ShortWaits, flushTimeout)) }
 
 // openLog creates the log, which buffers its lines until the banner has been printed.
 func (a *agentProcess) openLog() {

@@ -19,14 +19,14 @@ import (
 func (a *agentProcess) fail(err error) int {
 	a.printIgnored()
 	a.log.Release()
-	a.log.Flush(flushTimeout)
+	a.flushLog()
 	for _, f := range startProblems(err) {
 		for _, h := range f.hints {
 			fmt.Fprintf(a.command.Stderr, "hint: %s\n", h)
 		}
 		a.out.problems(errors.New(strings.TrimRight(f.reason, "\n")))
 	}
-	a.log.Flush(flushTimeout) // the reason also goes to syslog
+	a.flushLog() // the reason also goes to syslog
 	a.out.close()
 	return exitFailure
 }

@@ -1,6 +1,7 @@
 package agentcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ func (a *agentProcess) listenSignals() (stop func()) {
 	// Without a SIGPIPE handler the process would exit when the reader of its output exits.
 	pipe := make(chan os.Signal, 1)
 	signal.Notify(pipe, syscall.SIGPIPE)
-	go mergeRepeats(received, requests)
+	go mergeRepeats(received, requests, cmp.Or(a.command.ShortWaits, repeatWindow))
 	a.signals = requests
 	return func() {
 		signal.Stop(received)
@@ -40,13 +41,13 @@ func (a *agentProcess) listenSignals() (stop func()) {
 // and timeout(1) send a signal to a process and to its group, so that it arrives twice.
 const repeatWindow = 100 * time.Millisecond
 
-// mergeRepeats passes on signals until received is closed. Signals to exit within repeatWindow are
-// one request.
-func mergeRepeats(received <-chan os.Signal, requests chan<- os.Signal) {
+// mergeRepeats passes on signals until received is closed. Signals to exit within window are one
+// request.
+func mergeRepeats(received <-chan os.Signal, requests chan<- os.Signal, window time.Duration) {
 	var last time.Time // of the last request to exit
 	for s := range received {
 		if isExitSignal(s) {
-			if !last.IsZero() && time.Since(last) < repeatWindow {
+			if !last.IsZero() && time.Since(last) < window {
 				continue
 			}
 			last = time.Now()
