@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"serf/agent/internal/link"
+	"serf/sim/testutil"
 	"serf/swim"
 	"serf/transport"
 	"serf/transport/envelope"
@@ -27,6 +28,7 @@ func threadTime(t *testing.T) time.Duration {
 
 // The packets are valid ones with random changes.
 func TestInvalidPacketsCostLittleTime(t *testing.T) {
+	testutil.Long(t) // the limit depends on the processor
 	for name, key := range map[string]byte{"plain": 0, "encrypted": 'k'} {
 		t.Run(name, func(t *testing.T) {
 			e, err := memnet.New(memnet.Config{}).Listen(addr(1))

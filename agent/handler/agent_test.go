@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,6 +18,7 @@ import (
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/transport/envelope"
 	"serf/transport/memnet"
 )
@@ -88,6 +90,50 @@ func TestHungHandlerDoesNotDelayAgent(t *testing.T) {
 		cancel()
 		h.Close(ended)
 		_, _ = busy.Shutdown(), peer.Shutdown()
+	})
+}
+
+// The prune follows the failure within one period of coalescing.
+func TestHandlerAndStreamSeeTheLeaveOfAPrune(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New(memnet.Config{})
+		n1, log := startMember(t, network, 1)
+		defer n1.Shutdown()
+		n2, _ := startMember(t, network, 2)
+		defer n2.Shutdown()
+		_, err := n2.Join(t.Context(), []string{n1.LocalAddr().String()}, false)
+		testutil.Require(t, err)
+		time.Sleep(time.Minute)
+
+		handlers, err := ParseAll([]string{"record"})
+		testutil.Require(t, err)
+		h, environments := New(agentMember{n1}, log), make(chan []string, 10)
+		h.run = func(_ context.Context, r runRequest) runResult {
+			environments <- r.env
+			return runResult{}
+		}
+		h.Set(handlers, Options{})
+		h.subscribe(n1)
+		defer h.Close(t.Context())
+		stream := n1.Subscribe(agent.Filter{}, 10, agent.DropNewest)
+		defer stream.Close()
+
+		testutil.Require(t, n2.Shutdown())
+		testutil.Eventually(t, "n2 has failed", func() bool { return countLines(log, "EventMemberFailed") > 0 })
+		testutil.Require(t, n1.ForceLeave(t.Context(), "n2", true))
+		time.Sleep(time.Minute)
+
+		if len(environments) != 3 {
+			t.Fatalf("the handler ran %d times, want 3", len(environments))
+		}
+		for _, want := range []string{"member-failed", "member-leave", "member-reap"} {
+			e, err := stream.Next(testutil.HangContext(t))
+			testutil.Require(t, err)
+			testutil.Want(t, "event of the stream", e.Type.String(), want)
+			if env := <-environments; !slices.Contains(env, "SERF_EVENT="+want) {
+				t.Errorf("the handler got %q, want %s", env, want)
+			}
+		}
 	})
 }
 
