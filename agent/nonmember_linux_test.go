@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"serf/agent/internal/link"
+	"serf/sim/testutil"
 )
 
 // The test needs several loopback addresses. Linux has them without configuration.
 func TestNonMembersLeaveStreamsToMembers(t *testing.T) {
 	start := func(name string) *Agent {
 		cfg := Config{Cluster: clusterConfig(name), Bind: netip.MustParseAddrPort("127.0.0.1:0"), StreamsMax: 8}
+		cfg.Cluster.Swim.StreamTimeout = testutil.HangTimeout
 		a, err := Start(cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -38,20 +38,22 @@ func TestUpdatesDuringWriteShareNextWrite(t *testing.T) {
 }
 
 func TestFailedWriteIsReportedAndRepeated(t *testing.T) {
-	var reported error
-	w := &Writer{
-		Path:    filepath.Join(t.TempDir(), "none", "file"),
-		Content: func() []byte { return []byte("content") },
-		Failed:  func(err error) { reported = err },
-	}
-	if err := w.Update().Wait(); !errors.Is(err, os.ErrNotExist) || reported != err {
-		t.Errorf("Wait: %v, reported %v", err, reported)
-	}
-	if err := os.Mkdir(filepath.Dir(w.Path), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Update().Wait(); err != nil {
-		t.Error(err)
-	}
-	testutil.CheckFile(t, w.Path, "content")
+	synctest.Test(t, func(t *testing.T) {
+		var reported error
+		w := &Writer{
+			Path:    filepath.Join(t.TempDir(), "none", "file"),
+			Content: func() []byte { return []byte("content") },
+			Failed:  func(err error) { reported = err },
+		}
+		if err := w.Update().Wait(); !errors.Is(err, os.ErrNotExist) || reported != err {
+			t.Errorf("Wait: %v, reported %v", err, reported)
+		}
+		if err := os.Mkdir(filepath.Dir(w.Path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := w.Update().Wait(); err != nil {
+			t.Error(err)
+		}
+		testutil.CheckFile(t, w.Path, "content")
+	})
 }

@@ -254,6 +254,7 @@ func serveListener(t testing.TB, f *fakeAgent, ln net.Listener, change ...func(*
 		c(&cfg)
 	}
 	s := New(cfg)
+	s.http.ReadHeaderTimeout, s.http.ReadTimeout = testutil.HangTimeout, testutil.HangTimeout
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(ln, nil) }()
 	t.Cleanup(func() {

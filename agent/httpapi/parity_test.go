@@ -66,11 +66,12 @@ func serveBoth(t *testing.T, a *agent.Agent, role auth.Role) listeners {
 	}
 	server := rpc.NewServer(rpc.ForAgent(a), rpc.ServerConfig{
 		Tokens: tokens, Doctor: brokenDoctor{}, RatedView: a.RatedView, RecentEvents: a.RecentEvents,
+		LoginTimeout: testutil.HangTimeout, WriteTimeout: testutil.HangTimeout,
 	})
 	ln := listen(t, "127.0.0.1:0")
 	go func() { _ = server.Serve(ln) }()
 	t.Cleanup(func() { _ = server.Close() })
-	client, err := rpc.Dial(t.Context(), rpc.Options{Addr: ln.Addr().String(), AuthKey: operatorToken})
+	client, err := rpc.Dial(t.Context(), rpc.Options{Addr: ln.Addr().String(), AuthKey: operatorToken, Timeout: testutil.HangTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,6 +191,7 @@ func TestFailuresAreTheSameOverRPCAndHTTP(t *testing.T) {
 func TestForceLeaveAcceptsMemberOfTheSnapshot(t *testing.T) {
 	cfg := agent.Default("a")
 	cfg.Bind, cfg.SnapshotPath = netip.MustParseAddrPort("127.0.0.1:0"), filepath.Join(t.TempDir(), "snapshot")
+	cfg.Cluster.BroadcastTimeout = testutil.HangTimeout
 	b := startMember(t, "b", "")
 	gone := listen(t, "127.0.0.1:0") // it never replies
 	defer gone.Close()

@@ -89,7 +89,7 @@ func newSite(t *testing.T, changes ...func(*rpc.ServerConfig)) *site {
 	}
 	listener, err := net.Listen("tcp", process.LoopbackSubnet(t)+".1:0")
 	testutil.Require(t, err)
-	config := rpc.ServerConfig{AuthKey: s.token}
+	config := rpc.ServerConfig{AuthKey: s.token, LoginTimeout: testutil.HangTimeout, WriteTimeout: testutil.HangTimeout}
 	for _, change := range changes {
 		change(&config)
 	}

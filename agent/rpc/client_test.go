@@ -26,7 +26,7 @@ func TestDialErrorsMatchPackageNet(t *testing.T) {
 		{"unix:///nowhere/serf.sock", "dial unix /nowhere/serf.sock: connect: no such file or directory"},
 	}
 	for _, test := range tests {
-		_, err := Dial(t.Context(), Options{Addr: test.addr})
+		_, err := Dial(t.Context(), Options{Addr: test.addr, Timeout: hangTimeout})
 		if errorText(err) != test.want {
 			t.Errorf("%q: got %v, want %s", test.addr, err, test.want)
 		}
@@ -61,7 +61,7 @@ func TestPeerWithOtherProtocolClosesClient(t *testing.T) {
 			_, _ = io.ReadFull(nc, make([]byte, len(handshake(1))))
 			_, _ = nc.Write([]byte(reply))
 		})
-		if _, err := Dial(t.Context(), Options{Addr: addr}); err != ErrClosed {
+		if _, err := Dial(t.Context(), Options{Addr: addr, Timeout: hangTimeout}); err != ErrClosed {
 			t.Errorf("%q: got %v, want %v", reply, err, ErrClosed)
 		}
 	}
@@ -113,7 +113,7 @@ func TestReplyWithNumberInsteadOfMapIsRejected(t *testing.T) {
 
 func TestRejectedRequestsReturnRemoteErrors(t *testing.T) {
 	_, addr := startServer(t, &fakeBackend{}, ServerConfig{AuthKey: "k"})
-	_, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "wrong"})
+	_, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "wrong", Timeout: hangTimeout})
 	var remote *RemoteError
 	if !errors.As(err, &remote) || remote.Text != textAuthInvalid {
 		t.Errorf("wrong key: got %v, want %s", err, textAuthInvalid)

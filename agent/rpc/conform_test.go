@@ -305,7 +305,7 @@ func distance(ctx context.Context, c *Client, a, b string) (string, error) {
 }
 
 func dialAndDo(addr, key string, do func(c *Client) (any, error)) (any, error) {
-	c, err := Dial(context.Background(), Options{Addr: addr, AuthKey: key})
+	c, err := Dial(context.Background(), Options{Addr: addr, AuthKey: key, Timeout: hangTimeout})
 	if err != nil {
 		return nil, err
 	}

@@ -206,7 +206,7 @@ func TestManyShortConnections(t *testing.T) {
 	for range clients {
 		go func() {
 			for range 4 {
-				c, err := Dial(t.Context(), Options{Addr: addr})
+				c, err := Dial(t.Context(), Options{Addr: addr, Timeout: hangTimeout})
 				if err == nil {
 					_, err = c.Members(t.Context())
 					_ = c.Close()
@@ -239,7 +239,7 @@ func TestRepliesAreBounded(t *testing.T) {
 		_, _ = io.Copy(io.Discard, nc)
 	})
 	// Without the limit, the client waits for all announced bytes.
-	c, err := Dial(t.Context(), Options{Addr: addr, Timeout: 30 * time.Second})
+	c, err := Dial(t.Context(), Options{Addr: addr, Timeout: hangTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

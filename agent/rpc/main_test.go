@@ -30,6 +30,9 @@ func startServer(t testing.TB, backend Backend, cfg ServerConfig) (s *Server, ad
 // serve serves backend to the clients of ln until the test ends.
 func serve(t testing.TB, ln net.Listener, backend Backend, cfg ServerConfig) *Server {
 	t.Helper()
+	for _, timeout := range []*time.Duration{&cfg.LoginTimeout, &cfg.RequestTimeout, &cfg.WriteTimeout} {
+		setDefault(timeout, hangTimeout)
+	}
 	s := NewServer(backend, cfg)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(ln) }()
@@ -59,7 +62,7 @@ func dialRaw(t testing.TB, addr string) *net.TCPConn {
 
 func dialClient(t testing.TB, addr, key string) *Client {
 	t.Helper()
-	c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: key})
+	c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: key, Timeout: hangTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func TestReportOfRenderNamesItsSender(t *testing.T) {
 		AuthKey: "operator", AuthOptional: true, Anonymous: auth.Read, Tokens: tokenWithRole(t, auth.Read), TakeRenderReport: take,
 	})
 	senderWith := func(token string) RenderClient {
-		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: token})
+		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: token, Timeout: hangTimeout})
 		testutil.Require(t, err)
 		defer c.Close()
 		testutil.Require(t, c.SendRenderReport(t.Context(), report))
@@ -49,7 +49,7 @@ func TestOnlyTheRoleOperatorReportsAsOperator(t *testing.T) {
 				return nil
 			}
 			_, addr := startServer(t, &fakeBackend{}, cfg)
-			c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: token})
+			c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: token, Timeout: hangTimeout})
 			testutil.Require(t, err)
 			err = c.ReportRender(t.Context(), "/web", "")
 			c.Close()

@@ -31,7 +31,7 @@ func TestClientsWithoutATokenHaveTheAnonymousRole(t *testing.T) {
 		{ServerConfig{AuthRequired: true}, textAuthRequired, textAuthRequired},
 	} {
 		_, addr := startServer(t, backend, test.cfg)
-		c, err := Dial(t.Context(), Options{Addr: addr})
+		c, err := Dial(t.Context(), Options{Addr: addr, Timeout: hangTimeout})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestTokensHaveRoles(t *testing.T) {
 	sent := false
 	backend := &fakeBackend{members: manyMembers(1), event: func(string, []byte, bool) error { sent = true; return nil }}
 	_, addr := startServer(t, backend, ServerConfig{AuthKey: "secret", Tokens: tokenWithRole(t, auth.Read)})
-	c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken})
+	c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken, Timeout: hangTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestTokensHaveRoles(t *testing.T) {
 	if _, err := c.Members(t.Context()); err != nil { // on the same connection
 		t.Errorf("members with the role read: %v", err)
 	}
-	if _, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "wrong"}); err == nil || errors.Is(err, ErrClosed) {
+	if _, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "wrong", Timeout: hangTimeout}); err == nil || errors.Is(err, ErrClosed) {
 		t.Errorf("with a wrong token: got error %v", err)
 	}
 }
@@ -98,7 +98,7 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 			ReportRender: func(context.Context, string, string) error { return nil },
 			LastFailure:  func(string) (agent.Failure, bool) { return agent.Failure{}, false },
 			RecentEvents: func() []agent.RecentEvent { return nil }, RatedView: func() agent.RatedView { return agent.RatedView{} }})
-		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken})
+		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken, Timeout: hangTimeout})
 		if err != nil {
 			t.Fatal(err)
 		}

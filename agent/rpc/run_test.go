@@ -16,7 +16,7 @@ import (
 func dialRelay(t *testing.T, relay func(context.Context, string, []byte) []byte) *Client {
 	t.Helper()
 	_, addr := startServer(t, &fakeBackend{}, ServerConfig{RelayRun: relay})
-	c, err := Dial(t.Context(), Options{Addr: addr})
+	c, err := Dial(t.Context(), Options{Addr: addr, Timeout: hangTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestOnlyAnOperatorRelaysTheRightToDrain(t *testing.T) {
 			Tokens:   tokenWithRole(t, role),
 			RelayRun: func(ctx context.Context, _ string, _ []byte) []byte { return fmt.Append(nil, runlink.MayDrain(ctx)) },
 		})
-		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken})
+		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken, Timeout: hangTimeout})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -119,7 +119,7 @@ func TestTokenIsOptionalWithAuthOptional(t *testing.T) {
 			t.Errorf("key %q: %v", key, err)
 		}
 	}
-	if _, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "wrong"}); errorText(err) != textAuthInvalid {
+	if _, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "wrong", Timeout: hangTimeout}); errorText(err) != textAuthInvalid {
 		t.Errorf("wrong key: got %v, want %s", err, textAuthInvalid)
 	}
 }
@@ -127,7 +127,7 @@ func TestTokenIsOptionalWithAuthOptional(t *testing.T) {
 func TestUnneededTokenIsExplainedInLog(t *testing.T) {
 	log := journal.New(journal.Options{})
 	_, addr := startServer(t, &fakeBackend{}, ServerConfig{Log: log})
-	if _, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "k"}); errorText(err) != textAuthInvalid {
+	if _, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "k", Timeout: hangTimeout}); errorText(err) != textAuthInvalid {
 		t.Errorf("got %v, want %s", err, textAuthInvalid)
 	}
 	wantLog(t, log, "sent an invalid authentication token; this agent does not require one")

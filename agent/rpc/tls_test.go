@@ -106,7 +106,7 @@ func dialTLS(t *testing.T, addr string, files TLSFiles, serverName string) (memb
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "k", TLS: settings})
+	c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: "k", TLS: settings, Timeout: hangTimeout})
 	if err != nil {
 		return 0, err
 	}
@@ -162,7 +162,7 @@ func TestPlainAndTLSPeersFailImmediately(t *testing.T) {
 	a.issue(t, "agent")
 	log := journal.New(journal.Options{})
 	addr := startTLSServer(t, a.files("agent"), nil, &fakeBackend{}, ServerConfig{Log: log})
-	if _, err := Dial(t.Context(), Options{Addr: addr}); errorText(err) != textTLSRequired {
+	if _, err := Dial(t.Context(), Options{Addr: addr, Timeout: hangTimeout}); errorText(err) != textTLSRequired {
 		t.Errorf("plain client: got %v, want %s", err, textTLSRequired)
 	}
 	wantLog(t, log, "TLS failed: tls: first record does not look like a TLS handshake")

@@ -173,7 +173,7 @@ func (p *program) agentToken() string {
 func (p *program) timeoutOfRPC(c *cli.Context) (time.Duration, error) {
 	text := p.setting(c, "rpc-timeout", "")
 	if text == "" {
-		return p.rpcTimeout, nil
+		return cmp.Or(p.rpcTimeout, p.shortWaits), nil
 	}
 	return parseRPCTimeout(text)
 }

@@ -136,7 +136,7 @@ func commandRunner(t *testing.T) func(line string, stdout, stderr io.Writer) int
 			interrupts <- os.Interrupt
 		}
 		p := &program{stdin: strings.NewReader("x"), stdout: stdout, stderr: stderr, signals: interrupts,
-			getenv: func(name string) string { return map[string]string{"SERF_RPC_ADDR": m[2]}[name] }}
+			shortWaits: testTimeout, getenv: func(name string) string { return map[string]string{"SERF_RPC_ADDR": m[2]}[name] }}
 		return p.run(context.Background(), strings.Fields(words.Replace(line)))
 	}
 }
@@ -183,7 +183,7 @@ func TestUsageErrorsAreShort(t *testing.T) {
 		{"-x members", "Invalid flags before the subcommand."},
 	} {
 		var out bytes.Buffer
-		p := &program{stdin: strings.NewReader(""), stdout: &out, stderr: &out, getenv: func(string) string { return "" }}
+		p := &program{stdin: strings.NewReader(""), stdout: &out, stderr: &out, shortWaits: testTimeout, getenv: func(string) string { return "" }}
 		status := p.run(context.Background(), strings.Fields(tt.args))
 		if got := out.String(); status != 1 || !strings.Contains(got, tt.want) || strings.Count(got, "\n") > 5 {
 			t.Errorf("serf %s: exit status %d, printed\n%s\nwant\n%s", tt.args, status, got, tt.want)
@@ -254,7 +254,7 @@ func TestIncompleteTLSSettingsAreRejected(t *testing.T) {
 		var out bytes.Buffer
 		env := map[string]string{"SERF_RPC_ADDR": addr, "SERF_RPC_AUTH": "secret", tt.env: "x"}
 		p := &program{stdin: strings.NewReader(""), stdout: &out, stderr: io.Discard,
-			getenv: func(name string) string { return env[name] }}
+			shortWaits: testTimeout, getenv: func(name string) string { return env[name] }}
 		status := p.run(context.Background(), append([]string{"members"}, strings.Fields(tt.flag)...))
 		if status != 1 || !strings.HasPrefix(out.String(), "Error connecting to Serf agent: -rpc-tls-") {
 			t.Errorf("%+v: exit status %d, printed %q", tt, status, out.String())

@@ -20,7 +20,7 @@ import (
 func runAgentOn(t *testing.T, f *os.File, env map[string]string, args ...string) {
 	t.Helper()
 	signals := make(chan os.Signal, 2)
-	p := &program{stdout: f, stderr: io.Discard, signals: signals, getenv: func(name string) string { return env[name] }}
+	p := &program{stdout: f, stderr: io.Discard, signals: signals, shortWaits: testTimeout, getenv: func(name string) string { return env[name] }}
 	signals <- syscall.SIGHUP
 	signals <- syscall.SIGTERM
 	if status := p.run(t.Context(), append([]string{"agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"}, args...)); status != 1 {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"serf/agent/rpc"
+	"serf/sim/testutil"
 )
 
 // writeFile creates a file for one test and returns its path.
@@ -57,6 +58,7 @@ func TestReasonIsTheLastLineOfAFailedStart(t *testing.T) {
 	} {
 		var stdout, both bytes.Buffer
 		for _, p := range []*program{{stdout: &stdout, stderr: new(bytes.Buffer)}, {stdout: &both, stderr: &both}} {
+			p.shortWaits = testTimeout
 			p.getenv, p.syslogPaths, p.signals = func(string) string { return "" }, []string{"/nowhere"}, make(chan os.Signal)
 			args := append([]string{"agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"}, tt.args...)
 			if status := p.run(t.Context(), args); status != 1 {
@@ -118,7 +120,7 @@ func TestAgentWarningsReachLog(t *testing.T) {
 	}
 	a.signals <- syscall.SIGHUP
 	a.awaitOutput(t, "^==> Warning: these changes need a restart: profile$")
-	client, err := rpc.Dial(t.Context(), rpc.Options{Addr: m[2]})
+	client, err := rpc.Dial(t.Context(), rpc.Options{Addr: m[2], Timeout: testTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,9 +129,13 @@ func TestAgentWarningsReachLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	ctx := testutil.HangContext(t)
 	tooLow := "[WARN] agent: 'ReconnectInterval' is too low. Setting to 1s"
 	for _, want := range []string{tooLow, tooLow, "[WARN] agent: these changes need a restart: profile"} {
-		line, _, err := monitor.Next(t.Context())
+		line, _, err := monitor.Next(ctx)
+		for err == nil && strings.Contains(line, stallWarning) {
+			line, _, err = monitor.Next(ctx)
+		}
 		if err != nil || !strings.HasSuffix(line, want) {
 			t.Errorf("got %q, %v, want %q", line, err, want)
 		}

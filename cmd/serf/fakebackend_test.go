@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -149,6 +150,7 @@ func startBackend(b rpc.Backend, cfg rpc.ServerConfig) (addr string, stop func()
 	if err != nil {
 		return "", nil, err
 	}
+	cfg.LoginTimeout, cfg.WriteTimeout = testTimeout, cmp.Or(cfg.WriteTimeout, testTimeout)
 	server := rpc.NewServer(b, cfg)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(listener) }()

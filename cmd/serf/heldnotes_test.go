@@ -118,7 +118,7 @@ func TestWarningsOfRunsAndReleasesAreInTheEntries(t *testing.T) {
 		}},
 	} {
 		var out, errs bytes.Buffer
-		p := &program{stdout: &out, stderr: &errs, getenv: func(string) string { return "" }}
+		p := &program{stdout: &out, stderr: &errs, shortWaits: testTimeout, getenv: func(string) string { return "" }}
 		c, err := parse(t.Context(), p.releaseCommand(), strings.Fields("-format=json "+test.flag))
 		testutil.Require(t, err)
 		o := p.newReleaseOutput(c, serverList{"a": {Name: "a", Status: "alive"}, "b": {Name: "b", Status: "alive"}}, nil)
@@ -140,7 +140,7 @@ func TestWarningsOfRunsAndReleasesAreInTheEntries(t *testing.T) {
 
 func TestRequestToTouchAKeyIsNotHeldBack(t *testing.T) {
 	var out, errs bytes.Buffer
-	p := &program{stdout: &out, stderr: &errs, getenv: func(string) string { return "" }}
+	p := &program{stdout: &out, stderr: &errs, shortWaits: testTimeout, getenv: func(string) string { return "" }}
 	c, err := parse(t.Context(), p.runCommand(), []string{"-format=json"})
 	testutil.Require(t, err)
 	p.holdNotes(c)

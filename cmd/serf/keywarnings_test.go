@@ -69,7 +69,7 @@ func TestKeyWarningsComeBeforeTheLastLine(t *testing.T) {
 	addr := serveBackend(t, &keyResults{result: result}, withView(agent.ViewJoined))
 	for action, last := range map[string]string{"-rotate=": "All members", "-use=": "Successfully", "-remove=": "Successfully"} {
 		var out strings.Builder
-		p := &program{stdout: &out, stderr: &out, getenv: func(string) string { return "" }}
+		p := &program{stdout: &out, stderr: &out, shortWaits: testTimeout, getenv: func(string) string { return "" }}
 		p.run(t.Context(), []string{"keys", "-rpc-addr=" + addr, action + keyForAll})
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 		if !strings.HasPrefix(lines[len(lines)-1], "==> "+last) || strings.Count(out.String(), "warning: ") != 2 {

@@ -61,7 +61,8 @@ type program struct {
 	syslogPaths []string
 	// rpcTimeout replaces the default timeout for requests that the agent answers from memory.
 	rpcTimeout time.Duration
-	// shortWaits replaces endingTimeout, lastListTimeout and those of agentcmd.Command.ShortWaits.
+	// shortWaits replaces rpc.TimeoutDefault, endingTimeout, lastListTimeout, queryGrace, and the
+	// waits that agentcmd.Command.ShortWaits names.
 	shortWaits time.Duration
 	// terminal makes standard error count as a terminal.
 	terminal bool

@@ -29,7 +29,7 @@ func TestMonitorShowsLogAndEvents(t *testing.T) {
 	defer agent.stop()
 	defer monitor.stop()
 	var out bytes.Buffer
-	p := &program{stdin: strings.NewReader(""), stdout: &out, stderr: &out, getenv: func(string) string { return "" }}
+	p := &program{stdin: strings.NewReader(""), stdout: &out, stderr: &out, shortWaits: testTimeout, getenv: func(string) string { return "" }}
 	if got := p.run(context.Background(), []string{"event", "-rpc-addr=" + addr, "-coalesce=false", "deploy", "a\nb"}); got != 0 {
 		t.Fatalf("event ended with %d: %s", got, out.String())
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ var errQueryOverdue = fmt.Errorf("the agent did not finish the query in time: %w
 func (p *program) eachReply(ctx context.Context, timeout time.Duration, answers *rpc.Query, f func(rpc.Answer)) error {
 	limit := queryTimeoutMax
 	if timeout > 0 {
-		limit = max(timeout, timeout+queryGrace) // the sum may overflow
+		limit = max(timeout, timeout+cmp.Or(p.shortWaits, queryGrace)) // the sum may overflow
 	}
 	if p.rpcTimeout > 0 {
 		limit = timeout + p.rpcTimeout

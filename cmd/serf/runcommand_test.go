@@ -60,6 +60,9 @@ func withLongTimeouts(args []string) []string {
 	return args
 }
 
+// stallWarning can appear between any two lines of an agent on a busy machine.
+const stallWarning = "[WARN] agent: process stalled for "
+
 // slowChecks is for an agent whose checks must pass. The interval is also their timeout.
 const slowChecks = "-check-interval=1m"
 
@@ -135,7 +138,11 @@ type transcript struct {
 
 func newTranscript() *transcript { return &transcript{more: make(chan struct{})} }
 
+// Write omits a line with stallWarning.
 func (t *transcript) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(stallWarning)) && bytes.Count(b, []byte("\n")) == 1 {
+		return len(b), nil
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	close(t.more)

@@ -86,7 +86,7 @@ func TestFlagAsPayloadIsRejectedOnTerminal(t *testing.T) {
 func runOn(addr string, terminal bool, args ...string) (stdout, stderr string, status int) {
 	var out, errs bytes.Buffer
 	p := &program{stdin: strings.NewReader(""), stdout: &out, stderr: &errs, terminal: terminal,
-		getenv: func(name string) string { return map[string]string{"SERF_RPC_ADDR": addr}[name] }}
+		shortWaits: testTimeout, getenv: func(name string) string { return map[string]string{"SERF_RPC_ADDR": addr}[name] }}
 	status = p.run(context.Background(), args)
 	return out.String(), errs.String(), status
 }

@@ -15,7 +15,7 @@ import (
 // validateOutput returns the output and the exit status of "serf agent -validate".
 func validateOutput(t *testing.T, args ...string) (string, int) {
 	out := newTranscript()
-	p := program{stdin: strings.NewReader(""), stdout: out, stderr: out, getenv: func(string) string { return "" }}
+	p := program{stdin: strings.NewReader(""), stdout: out, stderr: out, shortWaits: testTimeout, getenv: func(string) string { return "" }}
 	status := p.run(t.Context(), append([]string{"agent", "-validate", "-node=n1", "-bind=127.0.0.1:0"}, args...))
 	return out.String(), status
 }

@@ -67,7 +67,7 @@ func playVector(t *testing.T, v vector) {
 	}
 	var stderr bytes.Buffer
 	p := &program{stdin: strings.NewReader(""), stdout: stdout, stderr: &stderr, signals: signals,
-		getenv: func(string) string { return "" }}
+		shortWaits: testTimeout, getenv: func(string) string { return "" }}
 	if got := p.run(context.Background(), args); got != v.ExitCode {
 		t.Errorf("exit status %d, want %d", got, v.ExitCode)
 	}

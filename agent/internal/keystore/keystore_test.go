@@ -41,23 +41,25 @@ func countLines(log *journal.Journal, text string) int {
 }
 
 func TestChangeIsConfirmedWhenItIsInTheFile(t *testing.T) {
-	change := membership.KeyChange{Generation: 7, Keys: testKeyring(t, 'b').Keys()}
-	path := filepath.Join(t.TempDir(), "keyring")
-	k := open(t, Config{KeyringFile: path})
-	defer k.Close()
-	if _, done := k.Apply(change); done || k.Ring().Primary()[0] != 'b' {
-		t.Fatalf("done: %v, with the key %q", done, k.Ring().Primary())
-	}
-	if w := <-k.Writes(); w != (Write{Generation: 7}) {
-		t.Errorf("got %v", w)
-	}
-	testutil.CheckFile(t, path, string(Encode(change.Keys)))
+	synctest.Test(t, func(t *testing.T) {
+		change := membership.KeyChange{Generation: 7, Keys: testKeyring(t, 'b').Keys()}
+		path := filepath.Join(t.TempDir(), "keyring")
+		k := open(t, Config{KeyringFile: path})
+		defer k.Close()
+		if _, done := k.Apply(change); done || k.Ring().Primary()[0] != 'b' {
+			t.Fatalf("done: %v, with the key %q", done, k.Ring().Primary())
+		}
+		if w := <-k.Writes(); w != (Write{Generation: 7}) {
+			t.Errorf("got %v", w)
+		}
+		testutil.CheckFile(t, path, string(Encode(change.Keys)))
 
-	inMemory := open(t, Config{})
-	defer inMemory.Close()
-	if w, done := inMemory.Apply(change); !done || w != (Write{7, membership.ErrKeysInMemory}) {
-		t.Errorf("without a file: got %v, %v", w, done)
-	}
+		inMemory := open(t, Config{})
+		defer inMemory.Close()
+		if w, done := inMemory.Apply(change); !done || w != (Write{7, membership.ErrKeysInMemory}) {
+			t.Errorf("without a file: got %v, %v", w, done)
+		}
+	})
 }
 
 func TestHungKeyringFileDoesNotBlockClose(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"serf/agent/journal"
 	"serf/membership"
@@ -14,37 +15,41 @@ import (
 )
 
 func TestUnusableCounterFileCausesAWarning(t *testing.T) {
-	for name, c := range map[string]struct {
-		prepare  func(path string)
-		warnings int
-	}{
-		"missing":   {func(string) {}, 0},
-		"invalid":   {func(path string) { testutil.WriteFile(t, path, `{"a": -1}`) }, 1},
-		"too large": {func(path string) { testutil.WriteFile(t, path, "{}"+strings.Repeat(" ", keyUsageFileBytesMax)) }, 1},
-	} {
-		path := filepath.Join(t.TempDir(), "keyring")
-		c.prepare(path + keyUsageSuffix)
-		k := open(t, Config{KeyringFile: path})
-		k.Close()
-		testutil.Want(t, name, countLines(k.cfg.Log, "failed to read the encryption counter, starting at 0: "), c.warnings)
-		testutil.Want(t, name+": the log names the file", countLines(k.cfg.Log, path), c.warnings)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			prepare  func(path string)
+			warnings int
+		}{
+			"missing":   {func(string) {}, 0},
+			"invalid":   {func(path string) { testutil.WriteFile(t, path, `{"a": -1}`) }, 1},
+			"too large": {func(path string) { testutil.WriteFile(t, path, "{}"+strings.Repeat(" ", keyUsageFileBytesMax)) }, 1},
+		} {
+			path := filepath.Join(t.TempDir(), "keyring")
+			c.prepare(path + keyUsageSuffix)
+			k := open(t, Config{KeyringFile: path})
+			k.Close()
+			testutil.Want(t, name, countLines(k.cfg.Log, "failed to read the encryption counter, starting at 0: "), c.warnings)
+			testutil.Want(t, name+": the log names the file", countLines(k.cfg.Log, path), c.warnings)
+		}
+	})
 }
 
 func TestFileIsAheadOfTheCountFromTheStart(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "keyring")
-	k := open(t, Config{KeyringFile: path})
-	defer k.Close()
-	want := func(count int) {
-		t.Helper()
-		testutil.CheckFile(t, path+keyUsageSuffix, fmt.Sprintf(`{"%s":%d}`, fingerprint(k.Ring().Primary()), count))
-	}
-	want(keyReserveFirst)
-	for range keyReserveFirst {
-		k.CountMessage(0)
-	}
-	k.usage.file.Flush()
-	want(keyReserveFirst/2 + keyReserveMax)
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "keyring")
+		k := open(t, Config{KeyringFile: path})
+		defer k.Close()
+		want := func(count int) {
+			t.Helper()
+			testutil.CheckFile(t, path+keyUsageSuffix, fmt.Sprintf(`{"%s":%d}`, fingerprint(k.Ring().Primary()), count))
+		}
+		want(keyReserveFirst)
+		for range keyReserveFirst {
+			k.CountMessage(0)
+		}
+		k.usage.file.Flush()
+		want(keyReserveFirst/2 + keyReserveMax)
+	})
 }
 
 func TestCountOfAKeyLastsWhileItIsInTheKeyring(t *testing.T) {
@@ -72,60 +77,68 @@ func TestLimitOfAKeyIsReportedOnceAndOnlyForAESGCM(t *testing.T) {
 }
 
 func TestAgentWithoutKeysWritesNoCounter(t *testing.T) {
-	dir := t.TempDir()
-	Open(Config{SnapshotPath: filepath.Join(dir, "snapshot")}, nil).Close()
-	if files, err := os.ReadDir(dir); len(files) > 0 || err != nil {
-		t.Errorf("got %v, %v", files, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		Open(Config{SnapshotPath: filepath.Join(dir, "snapshot")}, nil).Close()
+		if files, err := os.ReadDir(dir); len(files) > 0 || err != nil {
+			t.Errorf("got %v, %v", files, err)
+		}
+	})
 }
 
 func TestKeyUsageIsCountedOverRestarts(t *testing.T) {
-	dir := t.TempDir()
-	for _, cfg := range []Config{{KeyringFile: filepath.Join(dir, "keyring")}, {SnapshotPath: filepath.Join(dir, "snapshot")}} {
-		k := open(t, cfg)
-		k.usage.count.Add(5_000_000)
-		k.Close()
-		for range 2 {
-			k = open(t, cfg)
-			if got := k.Messages(); got != 5_000_000 {
-				t.Errorf("after a restart got %d messages, want 5000000", got)
-			}
-			k.set(testKeyring(t, 'b'))
-			if k.Messages() != 0 {
-				t.Errorf("with another key got %d messages, want none", k.Messages())
-			}
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		for _, cfg := range []Config{{KeyringFile: filepath.Join(dir, "keyring")}, {SnapshotPath: filepath.Join(dir, "snapshot")}} {
+			k := open(t, cfg)
+			k.usage.count.Add(5_000_000)
 			k.Close()
+			for range 2 {
+				k = open(t, cfg)
+				if got := k.Messages(); got != 5_000_000 {
+					t.Errorf("after a restart got %d messages, want 5000000", got)
+				}
+				k.set(testKeyring(t, 'b'))
+				if k.Messages() != 0 {
+					t.Errorf("with another key got %d messages, want none", k.Messages())
+				}
+				k.Close()
+			}
 		}
-	}
+	})
 }
 
 // Whenever an agent is killed, its file must not contain less than the true count.
 func TestCrashDoesNotReduceKeyUsage(t *testing.T) {
-	k := open(t, Config{KeyringFile: filepath.Join(t.TempDir(), "keyring")})
-	defer k.Close()
-	reserve := uint64(keyReserveFirst)
-	for range 5 {
-		k.usage.file.Flush()
-		counts, err := readKeyUsage(k.usage.file.Path)
-		testutil.Require(t, err)
-		if file, now := counts[k.usage.key], k.Messages(); file < now+reserve/2 || file > now+reserve {
-			t.Fatalf("the file has %d after %d messages, want it ahead by %d to %d", file, now, reserve/2, reserve)
+	synctest.Test(t, func(t *testing.T) {
+		k := open(t, Config{KeyringFile: filepath.Join(t.TempDir(), "keyring")})
+		defer k.Close()
+		reserve := uint64(keyReserveFirst)
+		for range 5 {
+			k.usage.file.Flush()
+			counts, err := readKeyUsage(k.usage.file.Path)
+			testutil.Require(t, err)
+			if file, now := counts[k.usage.key], k.Messages(); file < now+reserve/2 || file > now+reserve {
+				t.Fatalf("the file has %d after %d messages, want it ahead by %d to %d", file, now, reserve/2, reserve)
+			}
+			k.usage.count.Store(k.usage.saveAt.Load() - 1)
+			k.CountMessage(1)
+			reserve = k.usage.reserve()
 		}
-		k.usage.count.Store(k.usage.saveAt.Load() - 1)
-		k.CountMessage(1)
-		reserve = k.usage.reserve()
-	}
+	})
 }
 
 func TestUsageOfRemovedKeysIsDropped(t *testing.T) {
-	k := open(t, Config{KeyringFile: filepath.Join(t.TempDir(), "keyring")})
-	for i := range 3 * keyCountsMax {
-		k.set(testKeyring(t, byte(i)))
-	}
-	k.Close()
-	if n := len(k.usage.counts); n > keyCountsMax+1 {
-		t.Errorf("%d keys are remembered, want %d at most", n, keyCountsMax+1)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		k := open(t, Config{KeyringFile: filepath.Join(t.TempDir(), "keyring")})
+		for i := range 3 * keyCountsMax {
+			k.set(testKeyring(t, byte(i)))
+		}
+		k.Close()
+		if n := len(k.usage.counts); n > keyCountsMax+1 {
+			t.Errorf("%d keys are remembered, want %d at most", n, keyCountsMax+1)
+		}
+	})
 }
 
 // The limit of a key applies to all members together. The limit of each member becomes lower when

@@ -12,7 +12,7 @@ import (
 func TestSignalsWithinAMomentAreOneRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		received, requests := make(chan os.Signal), make(chan os.Signal, 10)
-		go mergeRepeats(received, requests, repeatWindow)
+		go mergeRepeats(received, requests, 0)
 		for _, s := range []struct {
 			after  time.Duration
 			signal os.Signal

@@ -28,7 +28,7 @@ func (a *agentProcess) listenSignals() (stop func()) {
 	// Without a SIGPIPE handler the process would exit when the reader of its output exits.
 	pipe := make(chan os.Signal, 1)
 	signal.Notify(pipe, syscall.SIGPIPE)
-	go mergeRepeats(received, requests, cmp.Or(a.command.ShortWaits, repeatWindow))
+	go mergeRepeats(received, requests, a.command.ShortWaits)
 	a.signals = requests
 	return func() {
 		signal.Stop(received)
@@ -42,12 +42,12 @@ func (a *agentProcess) listenSignals() (stop func()) {
 const repeatWindow = 100 * time.Millisecond
 
 // mergeRepeats passes on signals until received is closed. Signals to exit within window are one
-// request.
+// request. A window of 0 means repeatWindow.
 func mergeRepeats(received <-chan os.Signal, requests chan<- os.Signal, window time.Duration) {
 	var last time.Time // of the last request to exit
 	for s := range received {
 		if isExitSignal(s) {
-			if !last.IsZero() && time.Since(last) < window {
+			if !last.IsZero() && time.Since(last) < cmp.Or(window, repeatWindow) {
 				continue
 			}
 			last = time.Now()
