@@ -41,6 +41,7 @@ func TestPortWithoutListenerRefusesStreams(t *testing.T) {
 			t.Errorf("with a listener: %v", got)
 		}
 		l.Close()
+		to = netip.AddrPortFrom(to.Addr(), 1) // another test may get the port that is free now
 		if got := dialError(t, t.Context(), to); cause(got) != "refused" {
 			t.Errorf("the cause of %v is %s, want refused", got, cause(got))
 		}

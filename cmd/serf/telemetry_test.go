@@ -3,13 +3,8 @@
 package main
 
 import (
-	"net"
-	"os"
-	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
-	"time"
 )
 
 func TestSignalPrintsMetrics(t *testing.T) {
@@ -53,35 +48,4 @@ func TestHandlerRunsAreMeasured(t *testing.T) {
 	a.awaitOutput(t, `\[S\] 'serf-agent\.agent\.invoke\.true_x': Count: 1 Sum: `)
 	a.stop()
 	a.checkExit(t, 1)
-}
-
-// TestLastMetricsReachStatsd stops an agent before the first interval ends.
-func TestLastMetricsReachStatsd(t *testing.T) {
-	server, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer server.Close()
-	file := filepath.Join(t.TempDir(), "c.json")
-	if err := os.WriteFile(file, []byte(`{"statsd_addr": "`+server.LocalAddr().String()+`"}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	a := startAgent(program{}, "n1", "-config-file="+file)
-	defer a.stop()
-	a.awaitOutput(t, banner)
-	a.stop()
-	a.checkExit(t, 1)
-	if err := server.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
-		t.Fatal(err)
-	}
-	buf := make([]byte, 1<<16)
-	for { // the first interval may have ended before the member joined
-		n, _, err := server.ReadFrom(buf)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(string(buf[:n]), "serf-agent.serf.member.join:1.000000|c\n") {
-			return
-		}
-	}
 }

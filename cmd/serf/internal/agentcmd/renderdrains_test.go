@@ -28,36 +28,38 @@ func wantConfirmation(t *testing.T, err error, cause string) {
 }
 
 func TestDrainIsConfirmedOrItsCauseNamed(t *testing.T) {
-	var f renderedFiles
-	testutil.Require(t, f.take(t.Context(), asRoot, reportOf("/etc/web.conf", "")))
-	testutil.Require(t, f.take(t.Context(), asOperator, reportOf("/etc/stale.conf", "cannot reload: secret")))
-	testutil.Require(t, f.take(t.Context(), asOperator, rpc.RenderReport{File: "/etc/old.conf"}))
-	testutil.Require(t, f.take(t.Context(), asReader, reportOf("/etc/read.conf", "")))
-	testutil.Require(t, f.take(t.Context(), asReader, reportOf("/tmp/web.conf", "a reader cannot block a release")))
-	for _, c := range []struct {
-		file, service, member string
-		mayKeep               bool
-		cause                 string
-	}{
-		{"/etc/web.conf", "http", "web1", false, ""},
-		{"web.conf", "http", "web1", false, ""},
-		{"web.conf", "http", "", false, ""},
-		{"web.conf", "http", "web2", true, ""},
-		{"web.conf", "http", "web2", false, "has no other working server"},
-		{"web.conf", "http", "web3", true, "has not reached the program"},
-		{"web.conf", "api", "web1", false, `no list of the service "api"`},
-		{"eb.conf", "http", "web1", false, "no serf render keeps eb.conf"},
-		{"stale.conf", "http", "web1", false, ""},
-		{"stale.conf", "http", "web3", false, "is stale (cannot reload);"},
-		{"stale.conf", "http", "", false, "is stale (cannot reload);"},
-		{"old.conf", "http", "", false, "older version"},
-		{"read.conf", "http", "web1", false, "may only read"},
-	} {
-		wantConfirmation(t, f.confirmDrain(c.file, c.service, c.member, c.member != "", c.mayKeep), c.cause)
-	}
-	// Before the drain, only what would prevent it counts.
-	wantConfirmation(t, f.confirmDrain("web.conf", "http", "web3", false, false), "")
-	wantConfirmation(t, f.confirmDrain("web.conf", "http", "web2", false, false), "no other working server")
+	synctest.Test(t, func(t *testing.T) {
+		var f renderedFiles
+		testutil.Require(t, f.take(t.Context(), asRoot, reportOf("/etc/web.conf", "")))
+		testutil.Require(t, f.take(t.Context(), asOperator, reportOf("/etc/stale.conf", "cannot reload: secret")))
+		testutil.Require(t, f.take(t.Context(), asOperator, rpc.RenderReport{File: "/etc/old.conf"}))
+		testutil.Require(t, f.take(t.Context(), asReader, reportOf("/etc/read.conf", "")))
+		testutil.Require(t, f.take(t.Context(), asReader, reportOf("/tmp/web.conf", "a reader cannot block a release")))
+		for _, c := range []struct {
+			file, service, member string
+			mayKeep               bool
+			cause                 string
+		}{
+			{"/etc/web.conf", "http", "web1", false, ""},
+			{"web.conf", "http", "web1", false, ""},
+			{"web.conf", "http", "", false, ""},
+			{"web.conf", "http", "web2", true, ""},
+			{"web.conf", "http", "web2", false, "has no other working server"},
+			{"web.conf", "http", "web3", true, "has not reached the program"},
+			{"web.conf", "api", "web1", false, `no list of the service "api"`},
+			{"eb.conf", "http", "web1", false, "no serf render keeps eb.conf"},
+			{"stale.conf", "http", "web1", false, ""},
+			{"stale.conf", "http", "web3", false, "is stale (cannot reload);"},
+			{"stale.conf", "http", "", false, "is stale (cannot reload);"},
+			{"old.conf", "http", "", false, "older version"},
+			{"read.conf", "http", "web1", false, "may only read"},
+		} {
+			wantConfirmation(t, f.confirmDrain(c.file, c.service, c.member, c.member != "", c.mayKeep), c.cause)
+		}
+		// Before the drain, only what would prevent it counts.
+		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web3", false, false), "")
+		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web2", false, false), "no other working server")
+	})
 }
 
 func TestOnlyRunningCommandsConfirmADrain(t *testing.T) {
