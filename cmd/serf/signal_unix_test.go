@@ -49,7 +49,11 @@ func TestSignalThatArrivesTwiceDoesNotInterruptLeave(t *testing.T) {
 	t.Setenv(longWaitsVariable, "1")
 	n2 := startAgent(program{}, "n2") // the leave waits for other members
 	defer n2.stop()
-	cmd, stdout, kill := startProgram(t, "-join="+n2.awaitOutput(t, banner)[1])
+	// Different threads can receive the signals, in either order, so each has to ask for a leave.
+	config := filepath.Join(t.TempDir(), "c.json")
+	testutil.Require(t, os.WriteFile(config, []byte(`{"leave_on_terminate": true}`), 0o600))
+	// An earlier signal could end the join before n1 knows a member to send its leave to.
+	cmd, stdout, kill, _ := startProgramUntil(t, "Join completed", "-config-file="+config, "-join="+n2.awaitOutput(t, banner)[1])
 	defer kill.Stop()
 	n2.awaitOutput(t, "EventMemberJoin: n1")
 	// The kernel merges equal signals if the first one is still pending, but not different ones.
