@@ -230,7 +230,6 @@ func TestProgramsRunAtIntervals(t *testing.T) {
 // dnsServer is a DNS server on loopback with fixed IPv4 addresses. It truncates UDP responses.
 type dnsServer struct {
 	addrs map[string][]netip.Addr // by name with a final dot; none: an empty answer
-	addr  string
 }
 
 // startDNS returns a resolver that asks s. With tcp, s also accepts TCP connections.
@@ -241,8 +240,8 @@ func startDNS(t *testing.T, addrs map[string][]netip.Addr, tcp bool) *net.Resolv
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.addr = l.Addr().String()
-	conn, err := net.ListenPacket("udp", s.addr)
+	// Another test can have the UDP port with the same number, or get a port that was just closed.
+	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -251,10 +250,10 @@ func startDNS(t *testing.T, addrs map[string][]netip.Addr, tcp bool) *net.Resolv
 		_, _ = l.Close(), conn.Close()
 		wg.Wait()
 	})
+	byNetwork := map[string]string{"udp": conn.LocalAddr().String(), "tcp": "127.0.0.1:1"}
 	if tcp {
+		byNetwork["tcp"] = l.Addr().String()
 		wg.Go(func() { s.serveTCP(l) })
-	} else {
-		_ = l.Close()
 	}
 	wg.Go(func() {
 		b := make([]byte, 512)
@@ -267,7 +266,7 @@ func startDNS(t *testing.T, addrs map[string][]netip.Addr, tcp bool) *net.Resolv
 		}
 	})
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, s.addr)
+		return new(net.Dialer).DialContext(ctx, network, byNetwork[network])
 	}}
 }
 
