@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/real/process"
 	"serf/sim/testutil"
 )
 
@@ -153,8 +154,10 @@ exec serf agent -node=n2 -bind=$bind -rpc-addr=$rpc >new.log 2>&1
 `), 0o700); err != nil {
 				t.Fatal(err)
 			}
+			// On 127.0.0.1, another test could get one of the ports between the two agents.
+			own := process.LoopbackSubnet(t) + ".1:0"
 			// A parallel fork may still have the file open for writing, so it cannot be executed.
-			cmd, stdout, kill, text := startProgramUntil(t, banner, "-event-handler=user:restart=sh "+script)
+			cmd, stdout, kill, text := startProgramUntil(t, banner, "-bind="+own, "-rpc-addr="+own, "-event-handler=user:restart=sh "+script)
 			defer kill.Stop()
 			m := regexp.MustCompile(banner).FindStringSubmatch(text)
 			if err := os.WriteFile(filepath.Join(dir, "addresses"), fmt.Appendf(nil, "bind=%s rpc=%s pid=%d", m[1], m[2], cmd.Process.Pid), 0o600); err != nil {
