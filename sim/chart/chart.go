@@ -6,7 +6,7 @@ type Axis struct {
 	Unit  string `json:"unit,omitempty"`
 	// Log selects a logarithmic scale; values must be positive.
 	Log bool `json:"log,omitempty"`
-	// Free starts the axis near the smallest value instead of 0.
+	// Free starts the axis near the smallest value instead of 0, unless all values are equal.
 	Free bool `json:"free,omitempty"`
 }
 

@@ -137,6 +137,7 @@ func TestTicksAreRoundAndWithin(t *testing.T) {
 	}{
 		{Axis{}, []float64{3, 9.7}, []float64{0, 2, 4, 6, 8}},
 		{Axis{Free: true}, []float64{97.2, 99.9}, []float64{97, 98, 99, 100}},
+		{Axis{Free: true}, []float64{100, 100}, []float64{0, 20, 40, 60, 80, 100}},
 		{Axis{}, []float64{-5, 5}, []float64{-4, -2, 0, 2, 4}},
 		{Axis{Log: true}, []float64{8, 4096}, []float64{10, 20, 50, 100, 200, 500, 1000, 2000}},
 		{Axis{Log: true}, []float64{1, 1e9}, []float64{1, 10, 100, 1000, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}},
