@@ -29,10 +29,16 @@ func TestKeyUsageIsCountedOverRestarts(t *testing.T) {
 	})
 }
 
-func TestKeyUsageWarningAfterEachStart(t *testing.T) {
+// keyringWithUsage returns the path for a keyring file whose key 'a' has encrypted n messages.
+func keyringWithUsage(t *testing.T, n uint64) string {
 	path := filepath.Join(t.TempDir(), "keyring")
 	sum := sha256.Sum256([]byte("serf seal count\x00" + strings.Repeat("a", 16)))
-	testutil.WriteFile(t, path+keyUsageSuffix, fmt.Sprintf(`{"%x":%d}`, sum[:16], uint64(1<<31+7)))
+	testutil.WriteFile(t, path+keyUsageSuffix, fmt.Sprintf(`{"%x":%d}`, sum[:16], n))
+	return path
+}
+
+func TestKeyUsageWarningAfterEachStart(t *testing.T) {
+	path := keyringWithUsage(t, 1<<31+7)
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.cluster(2, func(c *Config) {
 			c.Keyring = testKeyring(t, 'a')
@@ -42,6 +48,24 @@ func TestKeyUsageWarningAfterEachStart(t *testing.T) {
 		})[0]
 		w.pass(10 * time.Second)
 		w.wantLine(a, "[WARN] agent: this agent has encrypted 21474836")
+	})
+}
+
+// The limit of two members is 2^31 messages each. With three, it would long have been reached.
+func TestKeyUsageLimitIgnoresDepartedMembers(t *testing.T) {
+	path := keyringWithUsage(t, 1<<31-1000)
+	withWorld(t, func(t *testing.T, w *world) {
+		withKey := func(c *Config) { c.Keyring = testKeyring(t, 'a') }
+		a := w.start(1, withKey, func(c *Config) { c.KeyringFile = path })
+		addr := a.View().Local.Addr.String()
+		replaced := w.start(2, withKey)
+		w.join(replaced, addr)
+		w.pass(time.Second)
+		_ = replaced.Shutdown()
+		w.awaitFailure(a, 2)
+		w.join(w.start(3, withKey), addr)
+		w.pass(10 * time.Minute)
+		w.wantLine(a, "has encrypted 2147483648 messages with the current key. If all 2 members have done so")
 	})
 }
 

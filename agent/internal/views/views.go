@@ -24,7 +24,8 @@ const (
 
 // History holds the latest view and some earlier ones. The zero value is ready for use.
 type History struct {
-	latest atomic.Pointer[membership.View]
+	latest  atomic.Pointer[membership.View]
+	counted atomic.Pointer[presentCount] // the last result of Present
 
 	mu      sync.Mutex
 	recent  []*membership.View // with increasing generations; the last one is the latest
@@ -72,6 +73,32 @@ func (h *History) After(since *membership.View) (*membership.View, <-chan struct
 
 // Latest returns the view that was published last, or nil.
 func (h *History) Latest() *membership.View { return h.latest.Load() }
+
+// presentCount is the number of members of a view that are alive or leaving.
+type presentCount struct {
+	generation uint64
+	members    int
+}
+
+// Present returns the number of members of the latest view that are alive or leaving, or 0 without
+// a view. It counts them once for each view, so it can be called for each packet.
+func (h *History) Present() int {
+	view := h.Latest()
+	if view == nil {
+		return 0
+	}
+	if c := h.counted.Load(); c != nil && c.generation == view.Generation {
+		return c.members
+	}
+	c := &presentCount{generation: view.Generation}
+	for _, m := range view.Members {
+		if IsPresent(m) {
+			c.members++
+		}
+	}
+	h.counted.Store(c)
+	return c.members
+}
 
 // Find returns the member with a name, or nil.
 func Find(view *membership.View, name string) *membership.Member {
