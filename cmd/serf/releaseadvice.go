@@ -26,15 +26,14 @@ func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results 
 	facts := advice.Release{
 		Call: callOf(c), Service: r.Service, Version: string(r.Payload), Canaries: r.Canaries, Batch: r.Batch, MinUp: r.MinUp, DryRun: r.DryRun,
 		WaitHealthy: r.WaitHealthy, WasUp: make(map[string]bool), Had: make(map[string]string), Drains: make(map[string]string),
-		Summary: call.summary, Results: results,
+		Available: before.available(r.Service), Summary: call.summary, Results: results,
 	}
 	for name, m := range before {
 		service := config.ServiceTags(m.Tags).Service(r.Service)
-		isInMaintenance := service.HasDrain && !service.HasIdleDrain()
-		if m.Status == "alive" && isInMaintenance {
+		if m.Status == "alive" && isInMaintenance(m, r.Service) {
 			facts.Drains[name] = service.Reason
 		}
-		if m.Status == "left" || isInMaintenance {
+		if m.Status == "left" || isInMaintenance(m, r.Service) {
 			continue
 		}
 		facts.WasUp[name] = m.Status == "alive" && service.IsUp()
