@@ -3,7 +3,7 @@ package advice
 import "serf/agent/run"
 
 // Package run has no names for these values, and the packages that define them are internal to the
-// agent. A guard in sim/packages_test.go compares each with its original.
+// agent. A guard in sim/lint/packages_test.go compares each with its original.
 
 // The values of run.ReleaseSummary.ExitStatus besides 0.
 const (

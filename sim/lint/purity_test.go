@@ -1,4 +1,4 @@
-package sim
+package lint
 
 import (
 	"fmt"
@@ -45,7 +45,7 @@ func impurities(t *testing.T, s sources, folders []string) []string {
 		}
 	}
 	slices.Sort(imports)
-	load := compiled(t, "..", slices.Compact(imports))
+	load := compiled(t, moduleRoot, slices.Compact(imports))
 	c := &purity{fset: s.fset, info: &types.Info{Types: make(map[ast.Expr]types.TypeAndValue), Uses: make(map[*ast.Ident]types.Object)}}
 	for _, folder := range folders {
 		files := slices.DeleteFunc(slices.Clone(s.files[folder]), excluded)

@@ -1,4 +1,4 @@
-package sim
+package lint
 
 import (
 	"bytes"
@@ -42,7 +42,7 @@ func TestImportingProgramsStillCompile(t *testing.T) {
 		t.Fatal(err)
 	}
 	recorded := slices.Collect(strings.Lines(string(text)))
-	current := exportedNames(t, "..")
+	current := exportedNames(t, moduleRoot)
 	missing, added := compareAPI(recorded, current)
 	for _, line := range missing {
 		t.Errorf("removed or changed: %s", line)
@@ -124,7 +124,7 @@ func packageComment(t *testing.T, folder string) string {
 // sourceFiles parses the Go files of a folder, without its tests.
 func sourceFiles(t *testing.T, folder string) (files []*ast.File) {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join("..", folder, "*.go"))
+	paths, err := filepath.Glob(filepath.Join(moduleRoot, folder, "*.go"))
 	testutil.Require(t, err)
 	for _, path := range paths {
 		if !strings.HasSuffix(path, "_test.go") {
@@ -380,8 +380,8 @@ func tupleWithoutNames(vars *types.Tuple) *types.Tuple {
 // go doc does not follow an alias, so the comment of a type that is declared in an internal package
 // must link to that declaration, or name its fields and methods.
 func TestAliasesOfInternalTypesAreDocumented(t *testing.T) {
-	paths := publicPackages(t, "..")
-	load := compiled(t, "..", paths)
+	paths := publicPackages(t, moduleRoot)
+	load := compiled(t, moduleRoot, paths)
 	for _, path := range paths {
 		p, err := load.Import(path)
 		testutil.Require(t, err)

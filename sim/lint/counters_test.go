@@ -1,4 +1,4 @@
-package sim
+package lint
 
 import (
 	"go/ast"
@@ -84,7 +84,7 @@ func isStatsType(name string) bool {
 }
 
 func TestEachCounterIsShownOrListedForTests(t *testing.T) {
-	isRead := readCounters(t, readSources(t, ".."))
+	isRead := readCounters(t, readSources(t, moduleRoot))
 	for typ, list := range countersForTests {
 		for line := range strings.Lines(list) {
 			line, _, _ = strings.Cut(line, "#")
@@ -111,7 +111,7 @@ func readCounters(t *testing.T, s sources) map[string]bool {
 	for _, folder := range folders {
 		paths = append(paths, "serf/"+folder)
 	}
-	load := compiled(t, "..", paths)
+	load := compiled(t, moduleRoot, paths)
 	names := make(map[types.Object]string)
 	info := &types.Info{Uses: make(map[*ast.Ident]types.Object)}
 	var all []*ast.File
