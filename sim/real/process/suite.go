@@ -99,16 +99,6 @@ func prepareBinaries(dir string) (err error) {
 	return err
 }
 
-// ClearEnvironment removes all SERF_ variables from the environment of this process, so that they
-// do not affect the agents and commands under test.
-func ClearEnvironment() {
-	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "SERF_") {
-			_ = os.Unsetenv(name) // fails only for invalid names
-		}
-	}
-}
-
 // runQuietly runs a program. The error contains its output.
 func runQuietly(name string, args ...string) error {
 	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
