@@ -1,0 +1,12 @@
+package dist
+
+import (
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestMain(m *testing.M) {
+	testutil.ClearSerfEnvironment()
+	m.Run()
+}
