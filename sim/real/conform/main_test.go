@@ -93,6 +93,9 @@ func run(m *testing.M) (status int, err error) {
 	if differences, err = loadDifferences(*knownList); err != nil {
 		return 0, err
 	}
+	if err := process.CheckDefaultPorts(7946, 7373); err != nil && !*update {
+		return 0, errors.Join(err, writeJUnit(junitFile, []verdict{failedStart(err.Error())}))
+	}
 	if !isOurs() {
 		// Agents inherit this until they handle the signal; see agentProc.reload.
 		signal.Ignore(syscall.SIGHUP)

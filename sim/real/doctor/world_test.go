@@ -24,7 +24,9 @@ import (
 )
 
 // Doctor measures delay and loss, so the scenarios must leave each other enough processor time.
-func TestMain(m *testing.M) { process.Suite{Parallel: 16, Isolated: true}.Main(m.Run) }
+func TestMain(m *testing.M) {
+	process.Suite{Parallel: 16, Isolated: true}.Main(process.WithEmptyHome(m.Run))
+}
 
 // Encryption keys.
 const (

@@ -31,7 +31,11 @@ func TestMain(m *testing.M) {
 		pingForever(addr)
 		return
 	}
-	process.Suite{Parallel: 8}.Main(m.Run)
+	if err := process.CheckDefaultPorts(7946, 7373, 7380, 7353); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	process.Suite{Parallel: 8}.Main(process.WithEmptyHome(m.Run))
 }
 
 // startAgent starts an agent with an HTTP listener at ip:7380.

@@ -151,6 +151,9 @@ func fixedWords(t *testing.T) []string {
 
 // compareFailures compares commands that reach no agent, or one that rejects them.
 func compareFailures(t *testing.T, used *uses) {
+	if err := process.CheckDefaultPorts(7373); err != nil { // for NOWHEREHOST
+		t.Fatal(err)
+	}
 	words := fixedWords(t)
 	both := func(env []string, cases []crossCase) {
 		for _, c := range cases {

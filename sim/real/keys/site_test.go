@@ -20,7 +20,7 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestMain(m *testing.M) { process.Suite{Parallel: 6}.Main(m.Run) }
+func TestMain(m *testing.M) { process.Suite{Parallel: 6}.Main(process.WithEmptyHome(m.Run)) }
 
 // site is a cluster whose hosts each have a key file and a keyring file.
 type site struct {

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -163,4 +166,29 @@ func FreeAddresses(host string, n int) ([]string, error) {
 		list = append(list, l.Addr().String())
 	}
 	return list, nil
+}
+
+// ProbePorts returns an error unless the TCP ports are free at the address ip. A server that
+// listens on all addresses, as the user's own agent may, also responds at each loopback address.
+func ProbePorts(ip string, ports ...int) error {
+	for _, port := range ports {
+		l, err := net.Listen("tcp", net.JoinHostPort(ip, strconv.Itoa(port)))
+		if err != nil {
+			return err
+		}
+		_ = l.Close()
+	}
+	return nil
+}
+
+// CheckDefaultPorts returns an error if a program listens on one of the ports on all
+// addresses. Tests that use these ports on loopback addresses would contact that program.
+func CheckDefaultPorts(ports ...int) error {
+	// No test uses 127.63.0.0/16, and the process ID keeps concurrent checks apart.
+	ip := net.IPv4(127, 63, byte(os.Getpid()>>8), byte(os.Getpid()))
+	if err := ProbePorts(ip.String(), ports...); errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("these tests need the default ports of serf: %w\n"+
+			"hint: stop the agent on this host, or bind it to a single address", err)
+	}
+	return nil
 }

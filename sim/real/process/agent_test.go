@@ -3,6 +3,7 @@
 package process
 
 import (
+	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -105,5 +106,19 @@ func TestLogKeepsTheNewestLines(t *testing.T) {
 	_, _ = a.log.Write([]byte("first\n" + strings.Repeat("x\n", linesMax) + "last\n"))
 	if log := a.Log(); len(a.log.lines) > linesMax || strings.HasPrefix(log, "first") || !strings.HasSuffix(log, "x\nlast\n") {
 		t.Errorf("%d lines, ending with %q", len(a.log.lines), a.Tail())
+	}
+}
+
+func TestOnlyAListenerOnAllAddressesStopsASuite(t *testing.T) {
+	if ProbePorts("127.63.0.1", 0) != nil {
+		t.Skip("needs the loopback addresses of Linux")
+	}
+	for addr, stops := range map[string]bool{"127.0.0.1:0": false, "0.0.0.0:0": true} {
+		l, err := net.Listen("tcp", addr)
+		must(t, err)
+		defer l.Close()
+		if err := CheckDefaultPorts(l.Addr().(*net.TCPAddr).Port); (err != nil) != stops {
+			t.Errorf("with a listener on %s: got %v, want an error: %v", addr, err, stops)
+		}
 	}
 }

@@ -10,7 +10,9 @@ import (
 )
 
 // Package testing starts parallel tests in any order, so turns limits them instead.
-func TestMain(m *testing.M) { process.Suite{Parallel: 100, Isolated: true}.Main(m.Run) }
+func TestMain(m *testing.M) {
+	process.Suite{Parallel: 100, Isolated: true}.Main(process.WithEmptyHome(m.Run))
+}
 
 // turns has an element for each test of TestRecipes that is running, except the slowest ones.
 var turns = make(chan struct{}, 6)

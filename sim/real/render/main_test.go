@@ -15,7 +15,9 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestMain(m *testing.M) { process.Suite{Parallel: 4, Isolated: true}.Main(m.Run) }
+func TestMain(m *testing.M) {
+	process.Suite{Parallel: 4, Isolated: true}.Main(process.WithEmptyHome(m.Run))
+}
 
 // renderer is a running command. Each reload adds the file as a line to another one.
 type renderer struct {

@@ -17,7 +17,7 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestMain(m *testing.M) { process.Suite{Parallel: 4}.Main(m.Run) }
+func TestMain(m *testing.M) { process.Suite{Parallel: 4}.Main(process.WithEmptyHome(m.Run)) }
 
 // site is a cluster with a directory that is also the home of its user, who has the key alice.
 type site struct {

@@ -14,7 +14,9 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestMain(m *testing.M) { process.Suite{Parallel: 3, Isolated: true}.Main(m.Run) }
+func TestMain(m *testing.M) {
+	process.Suite{Parallel: 3, Isolated: true}.Main(process.WithEmptyHome(m.Run))
+}
 
 // oldShell is a stand-in for dash up to 0.5.11 and BusyBox before 1.35, which ignore -n if the
 // script is given with -c. DASH is a copy, because the mount on /bin/sh also covers Debian's dash.
