@@ -42,13 +42,13 @@ func TestSilentConnectionsEndInTime(t *testing.T) {
 		name, sent string
 		want       time.Duration
 	}{
-		{"nothing", "", headerTimeout},
-		{"half a header", "GET /v1/members HTTP/1.1\r\nHost: 127.0.0.1\r\n", headerTimeout},
+		{"nothing", "", 5 * time.Second},
+		{"half a header", "GET /v1/members HTTP/1.1\r\nHost: 127.0.0.1\r\n", 5 * time.Second},
 		{"a header without its body",
-			"POST /v1/events/x HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 9\r\n\r\n", bodyTimeout},
-		{"a GET without its body", "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 9\r\n\r\n", bodyTimeout},
+			"POST /v1/events/x HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 9\r\n\r\n", 10 * time.Second},
+		{"a GET without its body", "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 9\r\n\r\n", 10 * time.Second},
 		{"one request", "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n", idleTimeout},
-		{"a request and a half", "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\nGET /", headerTimeout},
+		{"a request and a half", "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\nGET /", 5 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			client, end := connect(t, Config{Anonymous: Anonymous{Remote: auth.Operator}})

@@ -101,7 +101,7 @@ func wantNoSecretOfAgent(t *testing.T, env map[string]string, args ...string) {
 	t.Helper()
 	args = slices.Concat(anyPorts, args)
 	for _, command := range []string{"agent -validate", "agent -print-config", "doctor -quick"} {
-		wantNoSecret(t, env, slices.Concat(strings.Fields(command), args, []string{"-rpc-addr=127.0.0.1:1"})...)
+		wantNoSecret(t, env, slices.Concat(strings.Fields(command), args, []string{"-rpc-addr=127.0.0.1:0"})...)
 	}
 	a := start(withEnv(env), slices.Concat([]string{"agent"}, args)...)
 	if _, err := a.waitForOutput("Log data will now stream"); err == nil {
