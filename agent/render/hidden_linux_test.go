@@ -88,7 +88,9 @@ func TestLinkKeepsTheLockFromADirectoryThatCaddyImports(t *testing.T) {
 // The program starts a child just as the command ends. Until its exec, the child has a copy of
 // each descriptor.
 func TestLockEndsAlthoughAChildHasACopyOfItsDescriptor(t *testing.T) {
-	out := filepath.Join(t.TempDir(), "out")
+	dir, err := filepath.EvalSymlinks(t.TempDir()) // as the paths in /proc are
+	testutil.Require(t, err)
+	out := filepath.Join(dir, "out")
 	unlock, err := lock(out)
 	testutil.Require(t, err)
 	links, _ := filepath.Glob("/proc/self/fd/*") // the pattern is valid
