@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,5 +54,41 @@ func TestOnlyADrainThatRefusesAReleaseGetsAHint(t *testing.T) {
 	} {
 		r := Release{Service: "http", Summary: c.summary, Canaries: c.canaries, Drains: map[string]string{"a": "disk", "b": "x\n"}}
 		testutil.Want(t, name, r.drained().String(), c.want)
+	}
+}
+
+func TestRollbackNamesTheSilentServersThatMissIt(t *testing.T) {
+	const hint = "restart the agent on web3, or stop the application there, which may still get requests without this rollback"
+	rollback := run.ReleaseSummary{ExitStatus: exitIncomplete, Committed: true, IsRollback: true}
+	endedBy := func(cause run.Cause) run.ReleaseSummary {
+		return run.ReleaseSummary{ExitStatus: exitFailed, Committed: true, IsRollback: true, Cause: cause}
+	}
+	failed := run.Cause{MemberFailed: true}
+	for name, c := range map[string]struct {
+		summary run.ReleaseSummary
+		outcome run.Outcome
+		cause   run.Cause
+		want    bool
+	}{
+		"listed as failed":      {rollback, run.Unreachable, failed, true},
+		"alive without a reply": {rollback, run.Unreachable, run.Cause{}, true},
+		"left undrained":        {rollback, run.Unreachable, run.Cause{MemberLeft: true}, true},
+		"failed in its install": {rollback, run.Unknown, failed, true},
+		"silent in its install": {rollback, run.Unknown, run.Cause{}, true},
+		"failed, and Ctrl-C":    {endedBy(run.Cause{Interrupted: true}), run.Unreachable, failed, true},
+		"Ctrl-C in its install": {endedBy(run.Cause{Interrupted: true}), run.Unknown, run.Cause{}, false},
+		"silent after its ok":   {rollback, run.Unknown, run.Cause{MemberFailed: true, BrokeLate: true}, false},
+		"slow script":           {rollback, run.Unknown, run.Cause{MayGoOn: true}, false},
+		"restarted agent":       {rollback, run.Unknown, run.Cause{AgentRestarted: true}, false},
+		"left":                  {rollback, run.Skipped, run.Cause{MemberLeft: true}, false},
+		"superseded":            {endedBy(run.Cause{Superseded: true}), run.Unreachable, failed, false},
+		"dry run":               {run.ReleaseSummary{IsRollback: true}, run.Unreachable, failed, false},
+		"not committed":         {run.ReleaseSummary{ExitStatus: exitFailed, IsRollback: true}, run.Unreachable, failed, false},
+		"new version":           {run.ReleaseSummary{ExitStatus: exitIncomplete, Committed: true}, run.Unreachable, failed, false},
+	} {
+		r := Release{Service: "http", Summary: c.summary, Drains: map[string]string{"web2": "disk"}, Results: []run.Result{
+			{Member: "web1", Outcome: run.OK}, {Member: "web2", Outcome: run.Unreachable}, {Member: "web3", Outcome: c.outcome, Cause: c.cause},
+		}}
+		testutil.Want(t, name, slices.Contains(texts(r.Hints()), hint), c.want)
 	}
 }
