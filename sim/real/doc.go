@@ -8,6 +8,8 @@
 //   - run tests "serf run" with OpenSSH.
 //   - keys tests "serf keys", and follows its hints.
 //   - recipes runs the recipes of the manual with nginx and HAProxy.
+//   - render tests the process of "serf render" with its real timers.
+//   - shells runs handlers, checks and "serf render" with the shells of other systems.
 //   - playbook runs the Ansible playbook on hosts with systemd and SSH.
 //   - examples starts, reloads and restarts an agent with each configuration of the manual.
 //   - platforms runs the programs for ARM and Windows under qemu-user and Wine.
