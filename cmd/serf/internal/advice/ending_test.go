@@ -416,9 +416,9 @@ func TestSlowStartOfTheOnlyServerNamesTheWait(t *testing.T) {
 
 func TestEndingForecastsNoReturnPastAnObstacle(t *testing.T) {
 	for want, a := range map[string]run.ReleaseStatus{
-		"a cannot return to v1 until you release it again with an SSH key that is allowed there.":       {Version: Unfinished, State: stateDown, RecordError: "key"},
-		"a cannot return to v1 while release_file cannot be written there.":                             {Version: "v2", State: stateServing, FileError: "full"},
-		"a cannot return to v1 during the maintenance.":                                                 {Version: Unfinished, State: stateMaintenance},
+		"a cannot return to v1 until you release it again with an SSH key that is allowed there.":              {Version: Unfinished, State: stateDown, RecordError: "key"},
+		"a cannot return to v1 while release_file cannot be written there.":                                    {Version: "v2", State: stateServing, FileError: "full"},
+		"a cannot return to v1 during the maintenance.":                                                        {Version: Unfinished, State: stateMaintenance},
 		"Within about a minute, servers with v2 begin to return to the wanted version v1, unless all have it.": {Version: "v2", State: stateServing},
 	} {
 		a.Member = "a"
