@@ -64,6 +64,9 @@ func remedy(err error, addr string) string {
 		return fmt.Sprintf("check that an agent is running and listening on %s (-rpc-addr, SERF_RPC_ADDR)", addr)
 	case isRejection:
 		return rejectionRemedy(rejection.Text)
+	case closedBySocket(err, addr):
+		return fmt.Sprintf("the server at %s closed the connection%s; "+
+			"if the agent has rpc_socket_uids, check that it lists your user ID, even for root", addr, portHint(addr))
 	case errors.Is(err, rpc.ErrClosed) && connecting:
 		return fmt.Sprintf("the server at %s closed the connection%s", addr, portHint(addr))
 	case errors.Is(err, rpc.ErrClosed):
@@ -71,11 +74,19 @@ func remedy(err error, addr string) string {
 	case (errors.Is(err, io.EOF) || sockerr.Reset(err)) && connecting:
 		return fmt.Sprintf("the server at %s closed the connection during the TLS handshake; "+
 			"if the agent does not use TLS, omit -rpc-tls-ca and SERF_RPC_TLS_CA", addr)
+	case errors.Is(err, errQueryOverdue): // -rpc-timeout does not extend this wait
+		return fmt.Sprintf("no response from %s: the agent may be hung or a firewall may drop packets", addr)
 	case errors.Is(err, context.DeadlineExceeded), sockerr.Timeout(err):
 		return fmt.Sprintf("no response from %s: the agent may be hung or a firewall may drop packets%s; "+
 			"use -rpc-timeout to wait longer", addr, portHint(addr))
 	}
 	return ""
+}
+
+// closedBySocket reports whether addr is a Unix socket whose server has closed a new connection.
+func closedBySocket(err error, addr string) bool {
+	network, _, _ := rpc.ParseAddress(addr) // an invalid address has no network
+	return network == "unix" && errors.As(err, new(connectError)) && errors.Is(err, rpc.ErrClosed)
 }
 
 // tooManyClients begins the error of an agent that is at its limit of connections.
@@ -98,7 +109,8 @@ func rejectionRemedy(text string) string {
 	}
 	switch {
 	case strings.HasPrefix(text, "Permission denied: "):
-		return "pass a token with this role (-rpc-auth-file), or run the command as root if rpc_other_users is set"
+		return "pass a token with this role (-rpc-auth-file), " +
+			"or run the command as root on the agent's host if rpc_other_users is set"
 	case strings.Contains(text, " is set by the check "):
 		return "to drain the service, use serf tags -set drain_NAME=REASON"
 	case strings.HasPrefix(text, tooManyClients):

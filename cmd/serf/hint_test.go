@@ -66,6 +66,9 @@ func TestQueryEndsWhenAgentHangs(t *testing.T) {
 	if status != 1 || out != want || !strings.HasPrefix(hints, "hint: no response from ") {
 		t.Errorf("exit status %d, printed %q and %q, want %q and a hint", status, out, hints, want)
 	}
+	if strings.Contains(hints, "-rpc-timeout") {
+		t.Errorf("got %q, but that flag does not extend the wait", hints)
+	}
 }
 
 // serve calls talk for each connection to the address that it returns.
