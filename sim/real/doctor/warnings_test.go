@@ -20,6 +20,7 @@ import (
 
 	"serf/agent/doctor"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // signer is a public key for an allowed signers file.
@@ -27,9 +28,11 @@ const signer = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5
 
 func TestWarningsOfTheStart(t *testing.T) {
 	scenarios := map[string]func(w *world){
-		"certificate": renewCertificate,
-		"secrets":     hideSecrets,
-		"other-user":  otherUser,
+		"certificate":  renewCertificate,
+		"secrets":      hideSecrets,
+		"other-user":   otherUser,
+		"single-start": singleStart,
+		"socket-users": socketUsers,
 	}
 	const stepsPerScenario = 12 // more would delay the end of the suite
 	mistakes := sections(t, warningsPath)
@@ -205,4 +208,33 @@ func otherUser(w *world) {
 		a.Process = agent.Process
 		w.cured(a, "-quick")
 	}
+}
+
+// singleStart adds a keyring file to a configuration with encrypt_key.
+func singleStart(w *world) {
+	w.start(1, w.keyFlag(key2))
+	a := w.Add(process.Ours, "-config-dir=d")
+	run := w.inDirectory(a)
+	run(`conf '"keyring_file": "keyring", "encrypt_key": "` + key2 + `"'`)
+	setting := w.part(w.configProblems(a), `use '(\w+)' \(-encrypt-file\) instead`)
+	run(fmt.Sprintf(`echo %s >key; conf '"keyring_file": "keyring", %q: "key"'`, key2, setting))
+	for range 2 {
+		w.restart([]agent{a})
+		w.cured(a, "-quick")
+	}
+}
+
+// socketUsers lets one more user connect to the socket, and forgets root.
+func socketUsers(w *world) {
+	w.start(1)
+	socket := "unix://" + filepath.Join(testutil.ShortTempDir(w), "rpc")
+	a := w.Add(process.Ours, "-config-dir=d", "-rpc-addr="+socket)
+	a.RPC = socket
+	run := w.inDirectory(a)
+	run(`conf '"rpc_socket_uids": ["1001"]'`)
+	id := w.part(w.configProblems(a), `locks out root \(ID (\d+)\)`)
+	w.follow("add each missing ID")
+	run(fmt.Sprintf(`conf '"rpc_socket_uids": ["1001", %q]'`, id))
+	w.Join(a)
+	w.cured(a, "-quick")
 }

@@ -16,7 +16,7 @@ import (
 // if an agent is running.
 func (c Command) Doctor(running bool) *doctor.Doctor {
 	a, sourceErr := c.process()
-	checked, problems := a.source.examine(c)
+	checked, problems := a.source.examine(c, unknownUID)
 	if sourceErr != nil {
 		problems = append(errorChecks(sourceErr), problems...)
 	}
@@ -66,7 +66,7 @@ func (a *agentProcess) newDoctor() *doctor.Doctor {
 	}
 	a.applied.Store(new(a.config))
 	cfg.Validate = func() []doctor.Check {
-		loaded, problems := a.source.examine(a.command)
+		loaded, problems := a.source.examine(a.command, os.Geteuid())
 		if slices.ContainsFunc(problems, func(c doctor.Check) bool { return c.Result == doctor.Fail }) {
 			return append(problems, a.stateChecks(nil)...)
 		}
@@ -103,7 +103,7 @@ func doctorConfig(c config.Config, r config.Resolved) doctor.Config {
 
 // examine reads the configuration like an agent that starts, and returns what is wrong with it. It
 // starts nothing.
-func (s *configSource) examine(command Command) (config.Config, []doctor.Check) {
+func (s *configSource) examine(command Command, agentUID int) (config.Config, []doctor.Check) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c, err := config.Load(s.paths, s.env.Values, s.flags)
@@ -124,7 +124,7 @@ func (s *configSource) examine(command Command) (config.Config, []doctor.Check) 
 		a := &agentProcess{command: command, config: c}
 		a.resolved, _ = c.Resolve() // Check returns its error
 		checked = errors.Join(checked, c.Check(), a.checkListeners())
-		for _, w := range a.setupWarnings() {
+		for _, w := range a.setupWarnings(agentUID) {
 			warnings = append(warnings, strings.Replace(w.text, doctorFirst, restartsHere, 1))
 		}
 	}

@@ -62,7 +62,11 @@ func (a *agentProcess) checkConfig() error {
 		check = withoutNetwork(c).MissingAddress()
 	}
 	err = errors.Join(err, check, a.dialSyslog(), a.checkListeners())
-	for _, w := range a.setupWarnings() {
+	agentUID := unknownUID
+	if a.precedesReload() {
+		agentUID = os.Geteuid()
+	}
+	for _, w := range a.setupWarnings(agentUID) {
 		a.out.output("Warning: " + w.text)
 	}
 	if a.precedesReload() && onlyLookupsFailed(err) && !hasMistypedName(err, a.namesInUse()) {
