@@ -3,7 +3,7 @@
 package compat
 
 // lastRelease is the commit in the first row of the table in docs/reference/upgrade.md.
-const lastRelease = "f7ba96f"
+const lastRelease = "8e730ae"
 
 // wrongResults has, by test, the entries of lastRelease that the working tree corrects. Any other
 // difference is a break. Empty it when lastRelease changes.
