@@ -10,8 +10,8 @@ import (
 	"serf/sim/testutil"
 )
 
-// The test needs several loopback addresses. Linux has them without configuration.
 func TestNonMembersLeaveStreamsToMembers(t *testing.T) {
+	testutil.NeedLinuxLoopback(t)
 	start := func(name string) *Agent {
 		cfg := Config{Cluster: clusterConfig(name), Bind: netip.MustParseAddrPort("127.0.0.1:0"), StreamsMax: 8}
 		cfg.Cluster.Swim.StreamTimeout = testutil.HangTimeout

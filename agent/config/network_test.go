@@ -83,6 +83,7 @@ func TestOnlyAnInterfaceThatSelectsTheAddressIsAdvised(t *testing.T) {
 }
 
 func TestNetworkWithoutItsLengthIsAWarning(t *testing.T) {
+	testutil.NeedLinuxLoopback(t)
 	for _, advertise := range []string{"127.0.0.0", "127.0.0.0:7000"} {
 		c := withAddresses("0.0.0.0", "", advertise)
 		testutil.Require(t, c.Check())

@@ -3,11 +3,14 @@ package dns
 import (
 	"net"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // Clients ignore responses from other addresses than the one that they have asked. Only Linux has
 // more than one loopback address.
 func TestResponsesComeFromTheRequestedAddress(t *testing.T) {
+	testutil.NeedLinuxLoopback(t)
 	for _, host := range []string{"0.0.0.0", ""} {
 		_, port, err := net.SplitHostPort(start(t, host, viewOf(0, testMembers...)).Addr().String())
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/config"
+	"serf/agent/rpc"
 	"serf/agent/file"
 	"serf/sim/testutil"
 )
@@ -100,9 +101,15 @@ var anyPorts = []string{"-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"
 func wantNoSecretOfAgent(t *testing.T, env map[string]string, args ...string) {
 	t.Helper()
 	args = slices.Concat(anyPorts, args)
-	for _, command := range []string{"agent -validate", "agent -print-config", "doctor -quick"} {
-		wantNoSecret(t, env, slices.Concat(strings.Fields(command), args, []string{"-rpc-addr=127.0.0.1:0"})...)
+	wantNoSecret(t, env, slices.Concat([]string{"agent", "-validate"}, args)...)
+	printed := wantNoSecret(t, env, slices.Concat([]string{"agent", "-print-config"}, args)...)
+	// Unless an agent responds, doctor listens on the configured ports to see whether they are
+	// free. If the configuration cannot be loaded, it would try the default port.
+	rpcAddr := "127.0.0.1:0"
+	if !strings.Contains(printed, `"bind":`) {
+		rpcAddr = fakeAgent(t, rpc.ServerConfig{})
 	}
+	wantNoSecret(t, env, slices.Concat([]string{"doctor", "-quick"}, args, []string{"-rpc-addr=" + rpcAddr})...)
 	a := start(withEnv(env), slices.Concat([]string{"agent"}, args)...)
 	if _, err := a.waitForOutput("Log data will now stream"); err == nil {
 		wantNoSecretOfRunningAgent(t, a)

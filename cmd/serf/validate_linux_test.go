@@ -11,7 +11,8 @@ import (
 )
 
 func TestValidateNamesFilesWithoutPermission(t *testing.T) {
-	dir := testutil.ShortTempDir(t)
+	dir, err := filepath.EvalSymlinks(testutil.ShortTempDir(t))
+	testutil.Require(t, err)
 	path := func(name string) string { return filepath.Join(dir, name) }
 	for name, mode := range map[string]os.FileMode{"snapshot": 0o400, "secret": 0, "keys.json": 0o400} {
 		testutil.WriteFile(t, path(name), `["MDEyMzQ1Njc4OWFiY2RlZg=="]`)
