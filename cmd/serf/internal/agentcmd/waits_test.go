@@ -35,13 +35,15 @@ func TestBlockedAgentWaitsItsDefaultTimes(t *testing.T) {
 			})
 		}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			unread, blocked := io.Pipe()
-			defer unread.Close()
-			c := Command{Stdout: io.Discard, Getenv: func(string) string { return "" }}
-			began := time.Now()
-			tt.wait(&agentProcess{command: c, out: c.newConsole()}, blocked)
-			testutil.Want(t, name, time.Since(began), tt.want)
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				unread, blocked := io.Pipe()
+				defer unread.Close()
+				c := Command{Stdout: io.Discard, Getenv: func(string) string { return "" }}
+				began := time.Now()
+				tt.wait(&agentProcess{command: c, out: c.newConsole()}, blocked)
+				testutil.Want(t, "the wait", time.Since(began), tt.want)
+			})
 		})
 	}
 }
