@@ -18,8 +18,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/config"
-	"serf/agent/rpc"
 	"serf/agent/file"
+	"serf/agent/rpc"
 	"serf/sim/testutil"
 )
 
