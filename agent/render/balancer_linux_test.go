@@ -48,10 +48,15 @@ backend web
   server {{.ID}} {{.HostPort}}
 {{- end}}
 `
+	// nginxFiles keeps nginx in the folder of its flag -p. As root, it would otherwise change the
+	// owner of the folders in /var/lib/nginx, which the user's own nginx needs.
+	nginxFiles = `access_log off;
+  client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp;
+  uwsgi_temp_path temp; scgi_temp_path temp;`
 	nginxTemplate = `pid DIR/pid;
 events {}
 http {
-  access_log off;
+  ` + nginxFiles + `
   upstream web { {{range service "http"}}server {{.HostPort}}; {{end}}}
   server { listen 127.0.0.1:PORT; return 200 "` + nodes + `"; }
   include DIR/gate;
@@ -64,7 +69,7 @@ var programs = map[string]program{
 	"HAProxy":                  {haproxyTemplate, haproxy + " -W -D", "kill -USR2 $(cat pid)"},
 	"HAProxy as in its unit":   {haproxyTemplate, haproxy + " -W -D", haproxy + " -c -q && kill -USR2 $(cat pid)"},
 	"HAProxy without a master": {haproxyTemplate, haproxy + " -D", haproxy + " -D -sf $(cat pid)"},
-	"nginx":                    {nginxTemplate, "nginx -e stderr -c $PWD/out", "kill -HUP $(cat pid)"},
+	"nginx":                    {nginxTemplate, "nginx -e stderr -p $PWD -c $PWD/out", "kill -HUP $(cat pid)"},
 }
 
 // balancer is a running program. A load that has read the list waits until the gate opens.
@@ -83,7 +88,9 @@ func newBalancer(t *testing.T, p program) *balancer {
 	b.options.Out = dir + "/out"
 	b.network, b.address = "unix", b.path("socket")
 	if p.template == nginxTemplate {
-		b.network, b.address = "tcp", process.LoopbackSubnet(t)+".1:8080"
+		free, err := process.FreeAddresses(process.LoopbackSubnet(t)+".1", 1)
+		testutil.Require(t, err)
+		b.network, b.address = "tcp", free[0]
 	}
 	testutil.WriteFile(t, b.options.Template, strings.NewReplacer("DIR", dir, "127.0.0.1:PORT", b.address).Replace(p.template))
 	testutil.Require(t, syscall.Mkfifo(b.path("gate"), 0o600))
@@ -291,13 +298,13 @@ func TestNginxAcceptsAServiceWithoutServers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
-			s.addAPI("pid " + s.path("pid") + "; events {} http { access_log off; upstream api { " + upstream + " } } # " + nodes)
+			s.addAPI("pid " + s.path("pid") + "; events {} http { " + nginxFiles + " upstream api { " + upstream + " } } # " + nodes)
 			s.start()
 			testutil.Eventually(t, "the file has the upstream", func() bool {
 				content, _ := os.ReadFile(s.options.Out)
 				return strings.Contains(string(content), "upstream")
 			})
-			if output, err := exec.Command("nginx", "-t", "-e", "stderr", "-c", s.options.Out).CombinedOutput(); err != nil {
+			if output, err := exec.Command("nginx", "-t", "-e", "stderr", "-p", s.path(""), "-c", s.options.Out).CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, output)
 			}
 		})

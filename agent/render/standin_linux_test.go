@@ -21,10 +21,10 @@ func TestNginxServesAnEmptyUpstreamWithAnInclude(t *testing.T) {
 	// Retries are off, so a request for the stand-in would fail.
 	const config = `daemon off; master_process off; pid pid; events {}
 http {
-  access_log off;
+  ` + nginxFiles + `
   upstream api { {{range service "api"}}server {{.HostPort}};{{end}} include included; }
-  server { listen %[1]s:8080; location / { proxy_pass http://api; proxy_next_upstream off; } }
-  server { listen %[1]s:8081; return 200; }
+  server { listen %s; location / { proxy_pass http://api; proxy_next_upstream off; } }
+  server { listen %s; return 200; }
 }
 # ` + nodes
 	for name, c := range map[string]struct {
@@ -32,15 +32,18 @@ http {
 		status   int
 	}{
 		"settings": {"keepalive 16; # %s", http.StatusBadGateway},
-		"server":   {"server %s:8081;", http.StatusOK},
-		"backup":   {"server %s:8081 backup;", http.StatusOK},
-		"hash":     {"hash $request_uri; server %s:8081;", http.StatusOK},
+		"server":   {"server %s;", http.StatusOK},
+		"backup":   {"server %s backup;", http.StatusOK},
+		"hash":     {"hash $request_uri; server %s;", http.StatusOK},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s, host := newSite(t), process.LoopbackSubnet(t)+".1"
-			testutil.WriteFile(t, s.path("included"), fmt.Sprintf(c.included, host))
-			s.addAPI(fmt.Sprintf(config, host))
+			s := newSite(t)
+			free, err := process.FreeAddresses(process.LoopbackSubnet(t)+".1", 2)
+			testutil.Require(t, err)
+			front, back := free[0], free[1]
+			testutil.WriteFile(t, s.path("included"), fmt.Sprintf(c.included, back))
+			s.addAPI(fmt.Sprintf(config, front, back))
 			s.start()
 			s.awaitLog("the template gets an empty list")
 			testutil.Eventually(t, "the file has the upstream", func() bool {
@@ -48,9 +51,9 @@ http {
 				return upstream.Match(content)
 			})
 			startNginx(t, s.options.Out)
-			testutil.Eventually(t, "nginx serves", func() bool { return httpStatus("http://"+host+":8081/") != 0 })
+			testutil.Eventually(t, "nginx serves", func() bool { return httpStatus("http://"+back) != 0 })
 			for i := range 8 {
-				testutil.Want(t, "status", httpStatus(fmt.Sprintf("http://%s:8080/%d", host, i)), c.status)
+				testutil.Want(t, "status", httpStatus(fmt.Sprintf("http://%s/%d", front, i)), c.status)
 			}
 		})
 	}

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 		pingForever(addr)
 		return
 	}
-	if err := process.CheckDefaultPorts(7946, 7373, 7380, 7353); err != nil {
+	if err := process.CheckDefaultPorts(7946, 7373, 7380, 7353, 7950, 9099); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -187,8 +187,8 @@ func CheckDefaultPorts(ports ...int) error {
 	// No test uses 127.63.0.0/16, and the process ID keeps concurrent checks apart.
 	ip := net.IPv4(127, 63, byte(os.Getpid()>>8), byte(os.Getpid()))
 	if err := ProbePorts(ip.String(), ports...); errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("these tests need the default ports of serf: %w\n"+
-			"hint: stop the agent on this host, or bind it to a single address", err)
+		return fmt.Errorf("these tests need a port that is in use: %w\n"+
+			"hint: stop the program that has the port, such as your own agent, or bind it to a single address", err)
 	}
 	return nil
 }

@@ -38,6 +38,8 @@ const publicServer = `daemon off; master_process off; pid nginx.pid; error_log s
 events {}
 http {
   access_log off;
+  client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp;
+  uwsgi_temp_path temp; scgi_temp_path temp;
   server { listen 192.168.7.2:80; return 301 https://www.example.com$request_uri; }
   server { listen 192.168.7.2:443 ssl default_server; ssl_reject_handshake on; }
   server {
