@@ -1,6 +1,6 @@
 //go:build real
 
-package httpapi
+package httpapi_test
 
 import (
 	"os"
