@@ -43,6 +43,8 @@ func (l layout) validate() error {
 	switch {
 	case l.network != "" && l.firstPort != firstPortDefault:
 		return errors.New("-net and -port cannot be combined")
+	case l.network != "" && net.ParseIP(l.network+".1") == nil:
+		return fmt.Errorf("invalid -net %q: want three bytes, such as 127.77.0", l.network)
 	case l.firstPort < 1 || l.firstPort > firstPortMax:
 		return fmt.Errorf("invalid -port %d: want 1 to %d", l.firstPort, firstPortMax)
 	}
