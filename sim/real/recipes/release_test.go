@@ -42,8 +42,18 @@ func (w *wholeSite) awaitRelease(version, servers string) {
 // runJob runs a command that may take minutes on the CI host, and checks its status and output.
 func (w *wholeSite) runJob(command string, status int, patterns ...string) {
 	w.Helper()
+	w.startJob(command)
+	w.awaitJob(status, patterns...)
+}
+
+func (w *wholeSite) startJob(command string) {
+	w.Helper()
 	w.ci.sh("rm -f job.out; (set +e; " + strings.TrimSpace(command) + "; echo status $?) >job.out 2>&1 &")
-	process.Await(w, jobTimeout, time.Second/4, command, func() error {
+}
+
+func (w *wholeSite) awaitJob(status int, patterns ...string) {
+	w.Helper()
+	process.Await(w, jobTimeout, time.Second/4, "the job of CI", func() error {
 		if output := w.ci.read("/root/job.out"); !strings.Contains("\n"+output, "\nstatus ") {
 			return fmt.Errorf("still running: %s", output)
 		}
