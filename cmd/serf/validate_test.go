@@ -170,3 +170,13 @@ func TestReloadReadsFilesInAnyForm(t *testing.T) {
 	a.signals <- syscall.SIGHUP
 	a.awaitOutput(t, `as Windows-1252, because of line 1, column 21: the byte 0xf6`)
 }
+
+// Under sudo, the agent may be one of the other users. It would not start after only the chmod.
+func TestValidateKeepsASecretReadableForTheAgent(t *testing.T) {
+	key := filepath.Join(t.TempDir(), "key")
+	testutil.WriteFile(t, key, "MDEyMzQ1Njc4OWFiY2RlZg==")
+	testutil.Require(t, os.Chmod(key, 0o644))
+	out, status := validateOutput(t, "-encrypt-file="+key)
+	testutil.Want(t, "exit status", status, 0)
+	testutil.Want(t, "advice on the group", strings.Contains(out, "first run chgrp GROUP"), os.Geteuid() == 0)
+}

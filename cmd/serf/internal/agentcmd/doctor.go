@@ -21,10 +21,7 @@ func (c Command) Doctor(running bool) *doctor.Doctor {
 		problems = append(errorChecks(sourceErr), problems...)
 	}
 	for i, p := range problems {
-		// The agent may be one of the others, and could then no longer read its secret.
-		if path, ok := strings.CutPrefix(p.Remedy, "run chmod o-rwx "); ok && os.Geteuid() == 0 {
-			problems[i].Remedy = "if the agent does not run as root, first run chgrp GROUP " + path + ", with its group; " + p.Remedy
-		}
+		problems[i].Remedy = withGroupStep(p.Remedy, os.Geteuid())
 	}
 	if !running {
 		failNetworkChecks(checked, problems)
@@ -154,4 +151,15 @@ func errorChecks(err error) []doctor.Check {
 		})
 	}
 	return checks
+}
+
+// withGroupStep completes the advice to hide a secret file from other users, if root checks the
+// configuration. The agent may be one of those users, and would then no longer start.
+func withGroupStep(text string, callerUID int) string {
+	problem, path, ok := strings.Cut(text, "run chmod o-rwx ")
+	if !ok || callerUID != 0 {
+		return text
+	}
+	remedy := "if the agent does not run as root, first run chgrp GROUP " + path + ", with its group; run chmod o-rwx " + path
+	return problem + remedy
 }

@@ -49,7 +49,7 @@ func (a *agentProcess) checkConfig() error {
 		a.out.output(n)
 	}
 	for _, w := range append(warnings, a.source.warnings(c)...) {
-		a.out.output("Warning: " + w)
+		a.out.output("Warning: " + withGroupStep(w, os.Geteuid()))
 	}
 	if secretErr != nil { // without keys and tokens, other checks would report false errors
 		return errors.Join(err, secretErr, c.CheckFiles())
