@@ -27,10 +27,12 @@ func lostNames(c *cli.Context, client *rpc.Client) []string {
 }
 
 // hintAboutLost names the lost members for a command that selects by tags, and so may not concern
-// them.
-func (p *program) hintAboutLost(c *cli.Context, client *rpc.Client) {
+// them. It returns the hint, or "" if no member is lost.
+func (p *program) hintAboutLost(c *cli.Context, client *rpc.Client) (hint string) {
 	if lost := lostNames(c, client); len(lost) > 0 {
-		p.hint("the agent has not reached these members since its start, and does not know their tags: " + joinNames(lost) +
-			"; if one is gone for good: serf force-leave NAME")
+		hint = "the agent has not reached these members since its start, and does not know their tags: " + joinNames(lost) +
+			"; if one is gone for good: serf force-leave NAME"
 	}
+	p.hint(hint)
+	return hint
 }

@@ -1,0 +1,22 @@
+//go:build unix && real
+
+package main
+
+import (
+	"testing"
+
+	"serf/cmd/serf/internal/advice"
+)
+
+// All agents have restarted since web9 fell silent, so only a snapshot has its name.
+func TestRollbackNamesLostMembersWithoutATerminal(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, advice.RollBack)
+	s.serve(2, "v1", "v2")
+	silent, _ := s.blockTCP("web9")
+	s.write("snapshot", "alive: web9 "+silent+"\nalive: web1 "+s.agents["web1"].bind+"\nalive: web2 "+s.agents["web2"].bind+"\n")
+	s.addAgent("restarted", "-snapshot="+s.path("snapshot"))
+	s.agents["ci"] = s.agents["restarted"]
+	s.awaitMembers("ci", "-strict -tag=port_http=.+", s.servers...)
+	s.end(s.release("v1"), 0, "^hint: the agent has not reached these members .*: web9;")
+}
