@@ -30,10 +30,10 @@ esac
 func TestGuardsOfThePruningScript(t *testing.T) {
 	const (
 		broken  = "echo no agent; exit 1" // serf prints its errors to the standard output
-		serving = `{"state": "serving", "behind": false, "error": ""}`
-		silent  = `{"state": "unreachable", "behind": null, "error": "no reply"}`
-		failed  = `{"state": "unreachable", "behind": null, "error": "member is failed"}`
-		left    = `{"state": "left", "behind": null, "error": ""}`
+		serving = `{"member": "web1", "state": "serving", "behind": false, "error": ""}`
+		silent  = `{"member": "web2", "state": "unreachable", "behind": null, "error": "no reply"}`
+		failed  = `{"member": "web3", "state": "unreachable", "behind": null, "error": "member is failed"}`
+		left    = `{"member": "web30", "state": "left", "behind": null, "error": ""}`
 		running = `{"version": "v2"}`
 	)
 	list := func(inProgress string, servers ...string) string {
@@ -54,8 +54,17 @@ func TestGuardsOfThePruningScript(t *testing.T) {
 		mocks           mocks
 		pruned, failure string
 	}{
-		"host is gone":     {pruned: "web3\n"},
-		"nothing to prune": {mocks: mocks{"DEPARTED": "", "HOSTS": broken}},
+		"host is gone":        {pruned: "web3\n"},
+		"nothing to prune":    {mocks: mocks{"DEPARTED": "", "HTTP": list("null", serving), "HOSTS": broken}},
+		"agent has restarted": {mocks: mocks{"DEPARTED": ""}, pruned: "web3\n"},
+		"name begins another": {mocks: mocks{"HOSTS": "echo web1 web2 web30 web3-b"}, pruned: "web3\n"},
+		"list lacks another role": {
+			mocks: mocks{"API": list("null", strings.Replace(serving, "web1", "api1", 1))}, failure: "lacks the alive member api1",
+		},
+		"release begins during the provider's reply": {mocks: mocks{
+			"HOSTS": "echo web1 web2; touch asked",
+			"API":   "if [ -e asked ]; then " + list(running, serving) + "; else " + list("null", serving) + "; fi",
+		}},
 
 		"departed members unknown": {mocks: mocks{"DEPARTED": broken}, failure: "no agent"},
 		"alive members unknown":    {mocks: mocks{"ALIVE": broken}, failure: "prune-hosts: no agent"},
@@ -68,8 +77,8 @@ func TestGuardsOfThePruningScript(t *testing.T) {
 		"no member is alive":     {mocks: mocks{"ALIVE": "", "HOSTS": ""}, failure: "no web server is alive"},
 		"untidy list":            {mocks: mocks{"HOSTS": `printf 'NAME\r\n\n"web1",\tweb2.example.com\n WEB30 \r'`}, pruned: "web3\n"},
 		"odd names": {
-			mocks:  mocks{"DEPARTED": `printf '%s\n' -v 'a b' "it's" '*' web. 'a\b' 'c d'`, "HOSTS": "echo web1 web2; echo c d"},
-			pruned: "-v\na b\nit's\n*\nweb.\na\\b\n",
+			mocks:  mocks{"DEPARTED": `printf '%s\n' -v 'a b' "it's" '*' web. 'a\b' 'c d'`, "HOSTS": "echo web1 web2 web3 web30; echo c d"},
+			pruned: "*\n-v\na b\na\\b\nit's\nweb.\n",
 		},
 		"host starts after the provider's reply": {
 			mocks:  mocks{"HOSTS": "echo web1 web30; touch asked", "ALIVE": "echo web1; [ ! -e asked ] || echo web2"},

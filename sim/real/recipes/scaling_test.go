@@ -112,32 +112,43 @@ func (w scalingSite) checkReleaseDelaysPruning() {
 
 // loseHosts starts n hosts, which then go with or without the hook, and with or without a shutdown.
 func (w scalingSite) loseHosts(n int) {
-	for i := range n {
-		h := w.launch(fmt.Sprint("web", 10+i))
-		w.ci.await("serf members -tag port_http=80 -name="+h.Node, "alive")
-		if i%2 == 0 {
-			w.drain(h)
+	const groupSize = 10
+	for first := 0; first < n; first += groupSize {
+		var group []*host
+		for i := range min(groupSize, n-first) {
+			group = append(group, w.launch(fmt.Sprint("web", 10+first+i)))
 		}
-		if i%3 != 0 {
-			h.leave()
+		for _, h := range group {
+			w.ci.await("serf members -tag port_http=80 -name="+h.Node, "alive")
 		}
-		h.destroy()
+		for i, h := range group {
+			if i%2 == 0 {
+				w.drain(h)
+			}
+			if i%3 != 0 {
+				h.leave()
+			}
+			h.destroy()
+		}
 	}
 	w.awaitStatus("'alive|leaving'", allServers)
 	w.ci.await("serf release -list -service=http -format=json | jq .in_progress", "^null\n$")
 }
 
 // checkSocketAndToken moves the agent of a load balancer to a socket, and gives it a token.
+// web3 fails meanwhile, so that only the servers name it.
 func (w scalingSite) checkSocketAndToken() {
 	lb := w.balancers[0]
 	lb.leave()
 	lb.expect(w.job, 1, "prune-hosts: Error connecting")
+	w.webs[2].destroy()
+	for _, h := range []*host{w.ci, w.webs[0], w.webs[1]} {
+		h.await("serf members -name=web3", "failed")
+	}
 	const variables = "SERF_RPC_ADDR=unix:///run/serf.sock SERF_RPC_AUTH_FILE=/root/token "
 	lb.sh("umask 077; serf keygen >token; serf agent -config-dir=/etc/serf -node=" + lb.Node +
 		" -rpc-addr=unix:///run/serf.sock -rpc-auth-file=token >agent.log 2>&1 &")
-	lb.await(variables+"serf members -strict -name=web3", "alive")
-	w.webs[2].leave()
-	lb.await(variables+"serf members -name=web3", "left")
+	lb.await(variables+"serf members -strict -status=alive -tag role=web -columns=name | xargs", "^web1 web2\n$")
 	lb.write("/root/hosts", "web1\nweb2\n")
 	lb.expect(strings.Replace(w.job, "PATH=", variables+"PATH=", 1), 0, "^$")
 	w.ci.await("serf members -name=web3", `^\s*$`)

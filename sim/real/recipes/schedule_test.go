@@ -18,11 +18,11 @@ func TestMain(m *testing.M) {
 var turns = make(chan struct{}, 6)
 
 // awaitTurn makes the test of a recipe parallel, and waits until it may start. The tests of missed
-// drains and of the application server take minutes. They start immediately, because they would
-// otherwise end long after the others.
+// drains, of the application server and of scaling take minutes. They start immediately, because
+// they would otherwise end long after the others.
 func awaitTurn(t *testing.T, heading string) {
 	t.Parallel()
-	if strings.HasSuffix(heading, "misses drains") || heading == applicationRecipe {
+	if strings.HasSuffix(heading, "misses drains") || heading == applicationRecipe || heading == scalingRecipe {
 		return
 	}
 	turns <- struct{}{}
