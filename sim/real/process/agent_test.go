@@ -110,7 +110,7 @@ func TestLogKeepsTheNewestLines(t *testing.T) {
 }
 
 func TestOnlyAListenerOnAllAddressesStopsASuite(t *testing.T) {
-	if ProbePorts("127.63.0.1", 0) != nil {
+	if ProbePorts("127.63.0.1", 0) != nil && os.Getenv("REQUIRE_TEST_TOOLS") == "" {
 		t.Skip("needs the loopback addresses of Linux")
 	}
 	for addr, stops := range map[string]bool{"127.0.0.1:0": false, "0.0.0.0:0": true} {

@@ -9,9 +9,10 @@ import (
 )
 
 // personalVariables are patterns for the variables that would lead a program to something of the
-// user's. HTTPS_PROXY and git's configuration stay, because the go command may need them.
+// user's. HTTPS_PROXY and git's configuration stay, because the go command may need them. So do
+// Docker's variables, for a script that starts the agent of the conformance tests.
 var personalVariables = []string{
-	"SERF_*", "SSH_*", "ANSIBLE_*", "DOCKER_*", "COMPOSE_*",
+	"SERF_*", "SSH_*", "ANSIBLE_*",
 	// Git sets several of these for its hooks. A test would then commit to the user's repository.
 	"GIT_DIR", "GIT_*_DIR", "GIT_WORK_TREE", "GIT_*_FILE", "GIT_*OBJECT_*", "GIT_NAMESPACE",
 	"GIT_QUARANTINE_PATH", "GIT_CONFIG", "GIT_CONFIG_PARAMETERS", "GIT_AUTHOR_*", "GIT_COMMITTER_*",
