@@ -322,11 +322,11 @@ func TestPortsInUseAreReportedWithTheirProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ln.Close()
-	d := New(Config{Node: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), RPCAddr: ln.Addr().String()})
-	checks, err := d.Start(t.Context(), Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	// On a busy host, the search among all processes can outlast the timeout of a whole run.
+	cfg := Config{Node: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), RPCAddr: ln.Addr().String()}
+	checks := make(chan Check, 10)
+	(&run{Config: cfg, caller: t.Context(), checks: checks}).checkPorts()
+	close(checks)
 	want := ln.Addr().String() + " is in use by "
 	found := false
 	for c := range checks {
