@@ -92,7 +92,7 @@ func TestApplicationsShareStateBesideDebiansSerf(t *testing.T) {
 
 	// It has received everything when it has seen a later event.
 	old.must(t, theirs, "event", "-coalesce=false", "last")
-	old.AwaitLog(t, "user-event: last\n")
+	old.AwaitLog(t, "user-event: last")
 	for line := range strings.Lines(old.Log()) {
 		if strings.Contains(line, "[WARN]") || strings.Contains(line, "[ERR]") {
 			t.Errorf("Debian's serf logs %q", line)

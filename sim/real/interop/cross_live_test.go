@@ -170,7 +170,7 @@ func TestAgentsPrintTheSame(t *testing.T) {
 			for _, s := range []side{theirs, ours} {
 				a := newAgent(t, s, "web1", "-tag", "role=web", "-event-handler", "user:x=true")
 				a.MustStart(t)
-				a.AwaitLog(t, "Received event: member-join\n")
+				a.AwaitLog(t, "Received event: member-join")
 				if err := a.Signal(signal); err != nil {
 					t.Fatal(err)
 				}

@@ -56,7 +56,7 @@ func TestEventsReachEveryMemberExactlyOnce(t *testing.T) {
 			}
 			for _, a := range all {
 				for i := range events {
-					line := fmt.Sprintf("agent: Received event: user-event: deploy-%02d\n", i)
+					line := fmt.Sprintf("agent: Received event: user-event: deploy-%02d", i)
 					eventually(t, a.Node+" receives event "+line, func() error {
 						if got := strings.Count(a.Log(), line); got != 1 {
 							return fmt.Errorf("%d times, want once", got)
@@ -189,7 +189,7 @@ func TestKeysRotateFromEitherSide(t *testing.T) {
 	}
 	for _, a := range all {
 		for i := range sent {
-			line := fmt.Sprintf("agent: Received event: user-event: turn-%02d\n", i)
+			line := fmt.Sprintf("agent: Received event: user-event: turn-%02d", i)
 			eventually(t, a.Node+" receives "+line, func() error {
 				if got := strings.Count(a.Log(), line); got != 1 {
 					return fmt.Errorf("%d times, want once", got)
@@ -263,15 +263,15 @@ func TestSidesReadEachOthersSnapshots(t *testing.T) {
 				}
 				return err
 			})
-			seed.AwaitLog(t, "user-event: before-0\n")
+			seed.AwaitLog(t, "user-event: before-0")
 			a.Kill()
 			awaitMembers(t, []*agent{seed}, statuses(both, a, "failed"))
 			a.side, a.Path = sides[1], sides[1].path
 			a.MustStart(t)
 			awaitMembers(t, both, statuses(both, nil, ""))
 			a.must(t, a.side, "event", "-coalesce=false", "after")
-			a.AwaitLog(t, "user-event: after\n")
-			if strings.Contains(a.Log(), "user-event: before-0\n") {
+			a.AwaitLog(t, "user-event: after")
+			if strings.Contains(a.Log(), "user-event: before-0") {
 				t.Errorf("the first event of %d was delivered again, although the snapshot has an event clock", sent)
 			}
 		})
