@@ -61,6 +61,22 @@ func (w *world) announcesOnly(observer, a agent, addr string) {
 	}
 }
 
+// moveOffBridge restarts a with a flag, after a leave, as the unit of systemd does. After a crash,
+// observer could still list a at the address of the bridge. That address responds on the host of
+// a, so doctor would report a name conflict for a minute.
+func (w *world) moveOffBridge(observer, a agent, flag string) {
+	w.Helper()
+	a.MustRun(w, "leave")
+	// The log has another text for this event if a has failed first, as it may at that address.
+	process.Eventually(w, "the leave of "+a.Node, func() error {
+		if out := observer.MustRun(w, "members", "-name="+a.Node); !strings.Contains(out, " left") {
+			return fmt.Errorf("got %s", out)
+		}
+		return nil
+	})
+	w.restart([]agent{a}, flag)
+}
+
 // failsToStart starts a, and returns its output.
 func (w *world) failsToStart(a agent) string {
 	w.Helper()
@@ -233,9 +249,7 @@ func TestAdvertisedNetwork(t *testing.T) {
 			remedy := w.diagnose(a, "^fail bridge: ")
 			w.follow("which must not contain 10.88.0.1")
 			testutil.Want(w, "offers of a network", strings.Count(remedy, "(or -advertise"), 0)
-			a.MustRun(w, "leave") // as the unit of systemd does
-			seed.AwaitLog(w, "EventMemberLeave: "+a.Node)
-			w.restart([]agent{a}, w.flag(remedy, "-advertise"))
+			w.moveOffBridge(seed, a, w.flag(remedy, "-advertise"))
 			w.cured(a)
 		},
 		"selected-address": func(w *world) {
@@ -302,13 +316,12 @@ func TestAdvertisedNetwork(t *testing.T) {
 			w.part(describe(r.Checks...), "restart the agent with -bind=ADDRESS")
 		},
 		"network-of-docker": func(w *world) {
-			w.start(1)
-			a := w.addRented("-advertise=172.16.0.0/12")
+			seed, a := w.start(1)[0], w.addRented("-advertise=172.16.0.0/12")
 			installDocker(a)
 			w.Join(a)
 			remedy := w.diagnose(a, "^fail bridge: ")
 			w.follow("set -advertise to their network")
-			w.restart([]agent{a}, w.part(remedy, `or (-advertise=[\d./]+)`))
+			w.moveOffBridge(seed, a, w.part(remedy, `or (-advertise=[\d./]+)`))
 			w.cured(a)
 		},
 		"former-address-is-right": func(w *world) {
