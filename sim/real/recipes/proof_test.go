@@ -48,7 +48,8 @@ func testProof(s *site) {
 	for _, mistake := range setUpMistakes {
 		s.Log(mistake.name)
 		web1.sh(mistake.make)
-		// After a reload, gunicorn's old workers respond for a moment, whatever code the new ones load.
+		// After a reload, gunicorn's old workers respond for a moment, whatever code the new
+		// workers load.
 		w.runJob(s.proofCommand("-drain=1ms -healthy-for=5s"), 0, `ok +web1`, "To roll back.*: serf release ")
 		rollback := regexp.MustCompile(`To roll back.*: serf release (.*)`).FindStringSubmatch(w.ci.read("/root/job.out"))
 		w.runJob("serf release "+fast+" "+rollback[1], 0, "Serving now: v1.2.3 on web1, web2")
