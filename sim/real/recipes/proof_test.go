@@ -40,8 +40,9 @@ var setUpMistakes = []struct{ name, make, correct string }{
 func testProof(s *site) {
 	w := s.startSmallShop()
 	web1 := w.webs[0]
+	// -wait-healthy keeps its default, because gunicorn can take over 10 s to start on a busy host.
 	const fast = "-drain=1ms -healthy-for=0"
-	w.release("-drain=1ms v1.2.3", 0)
+	w.runJob(strings.Replace(s.printed(deployRecipe, releaseJob), "v1.2.3", fast+" v1.2.3", 1), 0)
 	w.runJob(s.proofCommand(fast), 2, `failed +web1`, "status 404")
 
 	w.ci.sh("sed -i s/200/500/ app/shop/wsgi.py; tar -czf /srv/proof.tar.gz -C app .")
@@ -60,7 +61,7 @@ func testProof(s *site) {
 	}
 
 	web1.sh("rm -r /srv/releases/proof")
-	w.runJob(s.proofCommand(fast+" -wait-healthy=10s"), 2)
+	w.runJob(s.proofCommand(fast), 2)
 	s.wantOutput(w.ci.sh("grep -A 1 ^unhealthy job.out"), s.block(deployRecipe, proofJob).output)
 	web1.expect("curl -si 127.0.0.1/healthz", 0, "200 Health")
 }
