@@ -3,19 +3,26 @@ package httpapi
 import (
 	"runtime/metrics"
 	"strings"
+	"time"
 )
+
+// initTime stands in for the start time of the process on systems without /proc. Without a start
+// time, an agent that keeps restarting would hide a split cluster from the alert rules.
+var initTime = time.Now()
 
 // processMetrics adds the metrics of the process and of the Go runtime, under the names that
 // Prometheus client libraries use.
 func processMetrics(e *Exposition) {
+	startSeconds := float64(initTime.UnixMilli()) / 1000
 	if p, ok := readProcess(); ok {
 		e.Counter("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.").Sample(p.cpuSeconds)
 		e.Gauge("process_resident_memory_bytes", "Resident memory size in bytes.").Sample(p.residentBytes)
 		e.Gauge("process_virtual_memory_bytes", "Virtual memory size in bytes.").Sample(p.virtualBytes)
 		e.Gauge("process_open_fds", "Number of open file descriptors.").Sample(p.descriptors)
 		e.Gauge("process_max_fds", "Maximum number of open file descriptors.").Sample(p.descriptorsMax)
-		e.Gauge("process_start_time_seconds", "Start time of the process since unix epoch in seconds.").Sample(p.startSeconds)
+		startSeconds = p.startSeconds
 	}
+	e.Gauge("process_start_time_seconds", "Start time of the process since unix epoch in seconds.").Sample(startSeconds)
 	// Reading these does not stop the process, unlike runtime.ReadMemStats.
 	samples := []metrics.Sample{
 		{Name: "/sched/goroutines:goroutines"}, {Name: "/memory/classes/heap/objects:bytes"},

@@ -132,6 +132,7 @@ func TestWindows(t *testing.T) {
 	t.Run("is a full member", w.isFullMember)
 	t.Run("ends the processes of programs", w.endsProcesses)
 	t.Run("recognises errors of sockets", w.recognisesSocketErrors)
+	t.Run("reports its start time", w.reportsStartTime)
 	t.Run("validates its configuration", w.validates)
 	t.Run("runs as a service", w.runsAsService)
 }
@@ -265,6 +266,24 @@ func (w windows) recognisesSocketErrors(t *testing.T) {
 	run(t, exec.Command("ip", "addr", "add", "10.94.0.1/32", "dev", "lo"))
 	if err := late.AwaitReady(t.Context()); err != nil {
 		t.Error(err)
+	}
+}
+
+// Without the start time, an agent that keeps restarting hides a split from the alerts.
+func (w windows) reportsStartTime(t *testing.T) {
+	const addr = "127.0.0.1:17380" // the suite has its own network
+	win := process.OnLoopback(t, exe, "win", "-http-addr="+addr)
+	win.Wrapper = []string{"wine"}
+	before := time.Now().Unix()
+	win.MustStart(t)
+	after := time.Now().Unix()
+	// The time of the scrape must not pass as the start time.
+	testutil.Eventually(t, "the next second", func() bool { return time.Now().Unix() > after })
+	metrics := run(t, exec.Command("curl", "-qfsS", "http://"+addr+"/metrics"))
+	_, sample, _ := strings.Cut(metrics, "\nprocess_start_time_seconds ")
+	var start float64
+	if _, err := fmt.Sscan(sample, &start); err != nil || int64(start) < before || int64(start) > after {
+		t.Errorf("got the start time %f (%v), want %d to %d", start, err, before, after)
 	}
 }
 
