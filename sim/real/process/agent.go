@@ -156,6 +156,7 @@ func (a *Agent) AwaitMembers(ctx context.Context, n int, timeout time.Duration) 
 
 // FreeAddresses returns n different TCP addresses of host that are not in use.
 func FreeAddresses(host string, n int) ([]string, error) {
+	defer blockForks()()
 	var list []string
 	for range n {
 		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
@@ -171,6 +172,7 @@ func FreeAddresses(host string, n int) ([]string, error) {
 // ProbePorts returns an error unless the TCP ports are free at the address ip. A server that
 // listens on all addresses, as the user's own agent may, also responds at each loopback address.
 func ProbePorts(ip string, ports ...int) error {
+	defer blockForks()()
 	for _, port := range ports {
 		l, err := net.Listen("tcp", net.JoinHostPort(ip, strconv.Itoa(port)))
 		if err != nil {
@@ -179,6 +181,14 @@ func ProbePorts(ip string, ports ...int) error {
 		_ = l.Close()
 	}
 	return nil
+}
+
+// blockForks delays the start of processes until unblock is called. A new process has a copy of
+// each socket until it executes its program. On a busy host, that can keep the port of a closed
+// listener in use until after an agent has tried to bind it.
+func blockForks() (unblock func()) {
+	syscall.ForkLock.RLock()
+	return syscall.ForkLock.RUnlock
 }
 
 // CheckDefaultPorts returns an error if a program listens on one of the ports on all
