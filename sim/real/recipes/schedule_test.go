@@ -15,7 +15,8 @@ func TestMain(m *testing.M) {
 }
 
 // turns has an element for each test of TestRecipes that is running, except the slowest ones.
-var turns = make(chan struct{}, 6)
+// More tests would overload two cores, so that checks and probes could time out.
+var turns = make(chan struct{}, 3)
 
 // awaitTurn makes the test of a recipe parallel, and waits until it may start. The tests of missed
 // drains, of the application server and of scaling take minutes. They start immediately, because
