@@ -33,6 +33,8 @@ func testAutoscaling(s *site) {
 	w.loseHosts(20)
 	w.prune(allServers)
 	w.awaitMembers(allServers)
+	w.prune(allServers) // as cron does, in case a web server has missed a prune
+	w.ci.await("serf release -list -service=http -format=json | jq -r .servers[].member | xargs", "^"+allServers+"\n$")
 
 	w.runJob(withoutWaits(releaseJob+"3"), 0, "Released v3 on 3 of 3 servers")
 	w.ci.await("serf members -tag port_http=80 -columns=name | xargs", "^"+allServers+"\n$")
@@ -100,8 +102,9 @@ func (w scalingSite) checkReleaseDelaysPruning() {
 	// The install on web1 waits for this lock, so that the release stays in progress.
 	web1.sh("mkfifo resume; flock /var/lib/serf/http.lock sh -c 'touch locked; cat resume' >/dev/null 2>&1 &")
 	web1.await("ls", "locked")
-	w.startJob(w.releaseCommand("-drain=3s v3"))
-	w.ci.await("serf release -list -service=http", `web0 +v3 +serving.*\nweb1 .*installing`)
+	w.startJob(withoutWaits(releaseJob + "3"))
+	// Until the script on web1 has started, the loss of web0 would end the release immediately.
+	w.ci.await("serf release -list -service=http", `web0 +v3 +serving.*\nweb1 +unfinished +installing`)
 	web0.destroy()
 	w.awaitStatus("failed", "web0")
 	w.prune(allServers)
