@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -385,7 +386,12 @@ func (w *world) serveHTTP(a agent) (stop func()) {
 	w.must(a.Host.Do(func() (err error) { ln, err = net.Listen("tcp", a.Bind); return err }))
 	server := &http.Server{Handler: http.NotFoundHandler()}
 	go func() { _ = server.Serve(ln) }()
-	stop = func() { _ = server.Close() }
+	stop = func() {
+		// A process that is starting has a copy of the socket, which would keep the port in use.
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+		_ = server.Close()
+	}
 	w.Cleanup(stop)
 	return stop
 }
