@@ -25,7 +25,9 @@ type Wanted struct {
 // released several times in a row has one entry, so that a nightly job does not push the others
 // out.
 func MergeHistories(histories ...[]Wanted) []Wanted {
-	all := slices.DeleteFunc(slices.Concat(histories...), func(w Wanted) bool { return CheckVersion(w.Version) != nil })
+	// Most entries of Earlier are empty, and CheckVersion would format an error for each.
+	isInvalid := func(w Wanted) bool { return w.Version == "" || CheckVersion(w.Version) != nil }
+	all := slices.DeleteFunc(slices.Concat(histories...), isInvalid)
 	slices.SortStableFunc(all, func(a, b Wanted) int { return cmp.Compare(b.Millis, a.Millis) })
 	all = slices.CompactFunc(all, func(a, b Wanted) bool { return a.Version == b.Version || a.Millis == b.Millis })
 	for i := range all {
