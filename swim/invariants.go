@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"serf/swim/internal/effect"
+	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
 )
 
@@ -47,7 +48,7 @@ func (n *Node) checkMembers() {
 			continue
 		}
 		info := n.table.Info(r)
-		if r.Status() <= Suspect && n.peers.Selector.IsUnacked(member) {
+		if table.IsLive(r.Status()) && n.peers.Selector.IsUnacked(member) {
 			unacked++
 		}
 		if n.peers.Absence.IsUnconfirmed(info.Name) {
@@ -55,7 +56,7 @@ func (n *Node) checkMembers() {
 		}
 		// The arguments of assert would be allocated for each member.
 		suspect, departed := n.judge.SuspectedAt(member) != timer.Never, n.peers.Departed.Has(member)
-		if !info.Versions.Valid() || suspect != (r.Status() == Suspect) || departed != (r.Status() >= Dead) {
+		if !info.Versions.Valid() || suspect != (r.Status() == Suspect) || departed == table.IsLive(r.Status()) {
 			assert(false, "%q is %s, suspicion: %v, departed: %v, versions: %v",
 				info.Name, r.Status(), suspect, departed, info.Versions)
 		}

@@ -61,7 +61,7 @@ func (t *Table) Successors(dst []uint32, k int, skip func(member uint32) bool) [
 	ring, self := t.names.ring, t.names.ringIndex(t.Name(t.self), t.self)
 	for i := 1; i < len(ring) && k > 0; i++ {
 		member := uint32(ring[(self+i)%len(ring)])
-		if r := t.Get(member); r.Known() && r.Status() <= Suspect && !skip(member) {
+		if r := t.Get(member); r.Known() && IsLive(r.Status()) && !skip(member) {
 			dst = append(dst, member)
 			k--
 		}

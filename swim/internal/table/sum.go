@@ -15,7 +15,7 @@ func (t *Table) LocalSum() uint64 { return t.names.hash(t.Get(t.self)) }
 
 // hash returns the part of a member in Table.Sum.
 func (d *Interner) hash(r Record) uint64 {
-	if !r.Known() || r.Status() > Suspect {
+	if !r.Known() || !IsLive(r.Status()) {
 		// Members reap departed members at different times, so their sums would differ.
 		return 0
 	}
