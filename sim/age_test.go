@@ -201,3 +201,34 @@ func TestReplayCatchesUpWithTheEventOfANewSender(t *testing.T) {
 		t.Errorf("delivered %d times; error %v, violation %v", w.Heard(1, "new"), err, w.Violation())
 	}
 }
+
+// The first peer lacks an old event, and sends no time of day because its clock is before 1970. The
+// agent takes it for HashiCorp Serf, and later runs that event because another peer is ahead.
+func TestFirstPeerWithoutATimeRulesOutNoRecentEvent(t *testing.T) {
+	const first, ahead, restarted = 0, 1, 2
+	w := newWorld(t, Options{Seed: 1, Hosts: 3, Network: lan, Direct: true, StartupOf: func(int) Startup { return Startup{} }})
+	w.Check(Invariants(w)...)
+	w.hosts[first].skew, w.hosts[ahead].skew = -time.Hour, time.Hour
+	form(t, w)
+	got := deploys(w)
+	w.Crash(restarted)
+	w.Partition(ahead)
+	testutil.Require(t, w.Deploy(ahead, "deploy", "old"))
+	for _, name := range []string{"a", "b"} {
+		testutil.Require(t, w.Event(first, name, nil))
+	}
+	w.Run(time.Minute)
+	w.Partition(first)
+	testutil.Require(t, w.Start(restarted))
+	w.Run(15 * time.Second)
+	w.Heal()
+	w.Partition(ahead)
+	testutil.Require(t, w.Join(first, restarted))
+	w.Run(5 * time.Second)
+	w.Heal()
+	w.Run(2 * time.Minute)
+	testutil.WantList(t, "deploys of the restarted agent", got[restarted], "old")
+	if v := w.Violation(); v != nil {
+		t.Error(v)
+	}
+}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -260,7 +261,7 @@ func (h *host) receiveState(from int, x swim.Exchange, l letter, opened int64) {
 	// gossip has added a member to its state.
 	isPeer := from != h.index || len(s.Members) > 1
 	if isPeer && h.seen.firstClock == 0 {
-		h.seen.firstClock = l.eventClock
+		h.seen.firstClock = h.floorOf(x, l)
 	}
 	transit := time.Duration(max(0, h.world.clock.now-opened))
 	if err := h.cluster.HandleStateAfter(h.now(), x, s, transit); err == nil && from != h.index && !h.seen.synced {
@@ -272,6 +273,20 @@ func (h *host) receiveState(from int, x swim.Exchange, l letter, opened int64) {
 		}
 		h.world.see(Sight{Kind: SawSync, Host: h.index, Life: h.lives, Clocks: c, Floor: Clocks{Event: h.seen.firstClock}})
 	}
+}
+
+// floorOf returns the Lamport time before which the state l of the first peer rules out old events.
+//
+// A peer sends no time of day if it stores no event, or if its clock is before 1970, as half of the
+// wrong clocks are here. An agent without join addresses that has been running for a while takes
+// that peer for HashiCorp Serf, whose recent events may be new.
+func (h *host) floorOf(x swim.Exchange, l letter) uint64 {
+	wasFound := !h.startup().RetryJoin && (x.IsAccepted() || !l.state.Join)
+	hasJustStarted := time.Duration(h.world.clock.now-h.born) < h.world.Config().EventHold
+	if !wasFound || hasJustStarted || bytes.Contains(l.state.User, []byte("\xa4Time")) {
+		return l.eventClock
+	}
+	return max(1, l.eventClock-min(l.eventClock, eventbus.ReplaySlots))
 }
 
 // answer sends the reply on an accepted stream.

@@ -18,7 +18,7 @@ type seen struct {
 	clocks     Clocks
 	synced     bool          // see SawSync
 	behind     time.Duration // see checker.Host.Behind
-	firstClock uint64        // the event clock of the first peer, or 0
+	firstClock uint64        // the floorOf the first peer, or 0
 	// If there is only a tracer, these replace detector.
 	generation uint64
 	known      []Known // by host
