@@ -28,7 +28,7 @@ func Example() {
 	}
 	// Output:
 	// 0 false suspicions
-	// 221 false suspicions
+	// 193 false suspicions
 }
 
 func check(err error) {
