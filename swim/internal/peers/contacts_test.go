@@ -140,3 +140,18 @@ func TestOnlyOtherKnownMembersHaveASecondAddress(t *testing.T) {
 	c.Forget(1)
 	testutil.Want(t, "error after Forget", c.Check(), nil)
 }
+
+// A larger cluster still needs the contact times for IsOverdue.
+func TestStalestIsChosenOnlyAmongNineMembers(t *testing.T) {
+	for members, probed := range map[int]uint32{9: 3, 10: 1} {
+		c := NewContacts(newTable(members), time.Second, true)
+		now := int64(time.Minute)
+		for member := range uint32(members) {
+			if member != 3 {
+				c.Note(member, now)
+			}
+		}
+		testutil.Want(t, fmt.Sprint("probed among ", members), c.ChooseProbe(1, now, neverSuspected), probed)
+		testutil.Want(t, fmt.Sprint("overdue among ", members), c.IsOverdue(3, now), true)
+	}
+}
