@@ -29,13 +29,10 @@ func (a *agentProcess) prepareHTTP() error {
 		return nil
 	}
 	a.web.listen = rpc.ListenOptions{Addr: withPort(a.config.HTTPAddr, httpPort), SocketMode: a.resolved.HTTPSocketMode}
-	var errs []error
 	files := rpc.TLSFiles{Cert: a.config.HTTPTLSCert, Key: a.config.HTTPTLSKey, CA: a.config.HTTPTLSClientCA}
-	if files != (rpc.TLSFiles{}) {
-		settings, err := files.Server(a.logOldCertificate)
-		a.web.listen.TLS, errs = settings, append(errs, err)
-	}
-	return errors.Join(append(errs, a.web.listen.Check())...)
+	settings, err := a.serverTLS("agent.http", files)
+	a.web.listen.TLS = settings
+	return errors.Join(err, a.web.listen.Check())
 }
 
 // withPort adds port to a host without one.

@@ -27,11 +27,9 @@ func (a *agentProcess) prepareRPC() error {
 	}
 	a.listen = rpc.ListenOptions{Addr: a.config.RPCAddr, SocketMode: a.resolved.SocketMode}
 	files := rpc.TLSFiles{Cert: a.config.RPCTLSCert, Key: a.config.RPCTLSKey, CA: a.config.RPCTLSClientCA}
-	if files != (rpc.TLSFiles{}) {
-		settings, err := files.Server(a.logOldCertificate)
-		a.listen.TLS, errs = settings, append(errs, err)
-	}
-	return errors.Join(append(errs, a.listen.Check())...)
+	settings, err := a.serverTLS("agent.ipc", files)
+	a.listen.TLS = settings
+	return errors.Join(append(errs, err, a.listen.Check())...)
 }
 
 // serveRPC opens the RPC listener and starts the server.
@@ -85,11 +83,6 @@ func (a *agentProcess) onLeft(err error) {
 	if !errors.Is(err, membership.ErrLeaving) {
 		go func() { _ = a.agent.Shutdown() }()
 	}
-}
-
-func (a *agentProcess) logOldCertificate(err error) {
-	a.log.PrintfLimited("rpc certificate", journal.Err, "agent.ipc",
-		"Failed to reload the certificate, using the old one: %v", err)
 }
 
 // rpcBackend adds event handlers and the service manager to the backend of an agent.
