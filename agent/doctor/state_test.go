@@ -1,6 +1,8 @@
 package doctor
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -15,6 +17,7 @@ import (
 	"serf/agent"
 	"serf/agent/internal/diag"
 	"serf/eventbus"
+	"serf/sim/testutil"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -68,6 +71,27 @@ func TestFactsOfTheAgentBecomeFindings(t *testing.T) {
 		} {
 			checkState(t, a, withFacts{facts: c.facts}, filepath.Join(dir, c.path), c.want)
 		}
+	})
+}
+
+// The limit of a key is for all members together, as in the warning of the log.
+func TestWornKeyDependsOnTheNumberOfMembers(t *testing.T) {
+	key := []byte(strings.Repeat("a", 16))
+	path, sum := filepath.Join(t.TempDir(), "keyring"), sha256.Sum256(append([]byte("serf seal count\x00"), key...))
+	testutil.WriteFile(t, path+".sealed", fmt.Sprintf(`{"%x":%d}`, sum[:16], uint64(1<<32/6)))
+	synctest.Test(t, func(t *testing.T) {
+		ring, err := envelope.NewKeyring(nil, key)
+		testutil.Require(t, err)
+		agents := start(t, 6, new(atomic.Value), func(c *agent.Config) {
+			c.Keyring = ring
+			if c.Cluster.Swim.Name == "n1" {
+				c.KeyringFile = path
+			}
+		})
+		checkState(t, agents[0], withFacts{}, "", "warn key-worn: this agent has encrypted 7158.*")
+		testutil.Require(t, agents[5].Leave(t.Context()))
+		<-time.After(10 * time.Second)
+		checkState(t, agents[0], withFacts{}, "", "")
 	})
 }
 
