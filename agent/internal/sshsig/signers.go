@@ -136,16 +136,31 @@ func looksLikeKeyType(text string) bool {
 	return strings.HasPrefix(text, "ssh-") || strings.HasPrefix(text, "ecdsa-") || strings.HasPrefix(text, "sk-")
 }
 
+var errInvalidKey = errors.New("invalid key: want the content of a .pub file after the name")
+
 // parseKey parses "TYPE KEY [COMMENT]".
 func parseKey(text string) (ssh.PublicKey, error) {
-	if fields := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == '\t' }); len(fields) >= 2 {
-		if blob, err := base64.StdEncoding.DecodeString(fields[1]); err == nil {
-			if key, err := ssh.ParsePublicKey(blob); err == nil && key.Type() == fields[0] {
-				return key, nil
-			}
-		}
+	fields := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == '\t' })
+	if len(fields) < 2 {
+		return nil, errInvalidKey
 	}
-	return nil, errors.New("invalid key: want the content of a .pub file after the name")
+	blob, err := base64.StdEncoding.DecodeString(fields[1])
+	var header struct {
+		Type string
+		Rest []byte `ssh:"rest"`
+	}
+	if err != nil || ssh.Unmarshal(blob, &header) != nil || header.Type != fields[0] {
+		return nil, errInvalidKey
+	}
+	key, err := ssh.ParsePublicKey(blob)
+	switch {
+	case err == nil && key.Type() == header.Type:
+		return key, nil
+	case slices.Contains(keyTypes, header.Type):
+		return nil, errInvalidKey
+	}
+	// The line has the content of a .pub file, for example from a later version of OpenSSH.
+	return nil, fmt.Errorf("keys of the type %.64q are not supported", header.Type)
 }
 
 // cutField cuts text at the first of the separators outside double quotes. rest does not begin with

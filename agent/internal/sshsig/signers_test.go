@@ -97,7 +97,13 @@ var lineForms = []struct {
 	{line: `alice ecdsa-sha2-nistp256 AAAA`, problem: "invalid key"},
 	{line: `alice sk-ssh-ed25519@openssh.com AAAA`, problem: "invalid key"},
 	{line: `alice ssh-rsa KEY`, problem: "invalid key"},
+	{line: `alice ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAXg=`, problem: "invalid key"},
+	{line: `alice ` + laterKey, problem: `keys of the type "ssh-mldsa44-ed25519@openssh.com" are not supported`},
+	{line: `alice namespaces="*" ` + laterKey, problem: "keys of the type"},
 }
+
+// laterKey has a type that only later versions of OpenSSH know.
+const laterKey = "ssh-mldsa44-ed25519@openssh.com AAAAH3NzaC1tbGRzYTQ0LWVkMjU1MTlAb3BlbnNzaC5jb20AAAABeA=="
 
 func TestFormsOfLines(t *testing.T) {
 	key := sshsigtest.NewKey()

@@ -12,6 +12,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -101,20 +102,24 @@ func signedData(namespace, hash string, message []byte) ([]byte, error) {
 	return append([]byte(magic), ssh.Marshal(fields)...), nil
 }
 
+// keyTypes lists the supported types of keys.
+var keyTypes = []string{
+	ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
+	ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256, ssh.KeyAlgoRSA,
+}
+
 // CheckKey returns an error if signatures of key are never accepted.
 func CheckKey(key ssh.PublicKey) error {
-	switch key.Type() {
-	case ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
-		ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256:
-		return nil
-	case ssh.KeyAlgoRSA:
+	if !slices.Contains(keyTypes, key.Type()) {
+		return fmt.Errorf("keys of the type %s are not supported", key.Type())
+	}
+	if key.Type() == ssh.KeyAlgoRSA {
 		bits := key.(ssh.CryptoPublicKey).CryptoPublicKey().(*rsa.PublicKey).N.BitLen()
 		if bits < rsaBitsMin {
 			return fmt.Errorf("the RSA key has %d bits, but needs at least %d", bits, rsaBitsMin)
 		}
-		return nil
 	}
-	return fmt.Errorf("keys of the type %s are not supported", key.Type())
+	return nil
 }
 
 func isSecurityKey(key ssh.PublicKey) bool {
