@@ -34,6 +34,15 @@ func TestUpgradeJoinsAnAgentWithATokenFile(t *testing.T) {
 	h.run("serf members -rpc-auth=secret -status=alive | grep other")
 	// A late probe of the other agent can have the same effect.
 	h.waitFor("journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID serf) | grep 'agent: joining'")
+
+	// The package must read each form that the agent accepts, even if root has a token file too.
+	h.run(`printf '\357\273\277\nsecret\r\n' >/etc/serf/token`)
+	for _, setting := range []string{"\"rpc_auth_file\":\r\n\t\"/etc/serf/token\"", `"rpc_auth": "secret"`} {
+		h.run(`echo '{"bind": "127.0.0.1", ` + setting + `}' >/etc/serf/serf.json
+			export SERF_RPC_AUTH_FILE=/etc/serf/token
+			` + install)
+		h.waitFor("journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID serf) | grep 'agent: joining'")
+	}
 }
 
 func TestSocketWarningNamesOnlyTheAgentsUser(t *testing.T) {
