@@ -1,0 +1,112 @@
+//go:build real
+
+package playbook
+
+import (
+	"regexp"
+	"strings"
+)
+
+const (
+	trusted  = "lb1 web1 web2"
+	upstream = "/etc/nginx/conf.d/upstream.conf"
+	// web3Requests counts the requests of visitors on web3. Checks have another path.
+	web3Requests = "grep -c 'GET /?' /var/log/nginx/access.log || true"
+)
+
+// balanceByHand lets nginx on lb1 balance three web servers. Only web3 responds with v2.
+func balanceByHand(s *site) {
+	const web, guide = "web1 web2 web3", "load-balancers.md"
+	const login = `set -a; . /etc/environment
+		[ ! -e /etc/serf/token ] || SERF_RPC_AUTH_FILE=/etc/serf/token
+		`
+	s.put(web, "/etc/nginx/sites-available/default", "server { listen 80; root /var/www/html; }")
+	s.on(web, "cd /var/www/html; touch healthz; echo v1 >index.html")
+	s.put("web3", "/var/www/html/index.html", "v2")
+	s.put(web, "/etc/serf/web.json", s.block(guide, "## Announce a web server"))
+	s.on("lb1 "+web, "touch /etc/environment; systemctl start nginx")
+	s.on(web, login+"systemctl restart serf\n"+s.block(guide, "Then set the tags"))
+
+	for _, path := range []string{"/etc/serf/render/nginx.tmpl", "/etc/serf/render/nginx.conf", "/etc/nginx/sites-available/default"} {
+		s.put("lb1", path, s.block(guide, "`"+path+"`:"))
+	}
+	s.on("lb1", login+s.block(guide, "Delete any `upstream web`"))
+	s.awaitListed("10.0.0.3 10.0.0.4 10.0.0.5")
+	s.await("lb1", "curl -s 'http://lb1/?[1-9]' | grep v2")
+}
+
+// recoverFromBreakIn locks web3 out. Its agent and its server keep running, and no firewall blocks
+// them.
+func recoverFromBreakIn(s *site) {
+	var key string
+	s.keeps("web3", func() {
+		s.losesNoRequest(func() { key = s.lockOutAsPrinted() })
+	})
+	s.wants(s.on("web2", "! serf keys -list -rpc-auth=old-token"), "Invalid authentication token")
+	s.await("web2", "serf members -strict -rpc-auth=new-token")
+
+	requests := s.on("web3", web3Requests)
+	isLockedOut := func(keys ...string) {
+		s.t.Helper()
+		s.wants(s.on("web3", "! serf join lb1 web1 web2"), "decrypt")
+		s.lacks(s.on("web3", "serf keys -list || true; cat /var/lib/serf/keyring.json"), keys...)
+		s.lacks(s.on("lb1 web1", "sudo serf members")+s.on("web2", "serf members -rpc-auth=new-token"), "web3")
+		s.lacks(s.on("lb1", "cat "+upstream), "10.0.0.5")
+		if now := s.on("web3", web3Requests); now != requests {
+			s.t.Errorf("the requests of web3 have grown from %q to %q", requests, now)
+		}
+	}
+	s.losesNoRequest(func() {
+		isLockedOut(key)
+		// While another server is missing, serf render would use web3 if it still knew that server.
+		for _, host := range []string{"web3", "web1", "web2", "lb1"} {
+			s.on(host, "systemctl restart serf 'serf-render@*'")
+			s.awaitAlive("lb1", trusted)
+			s.await("lb1", `test "$(sudo serf members -status=alive -tag port_http=80 | wc -l)" = 2`)
+			s.awaitListed("10.0.0.3 10.0.0.4")
+		}
+	})
+	// A snapshot that still had web3 would block this rotation.
+	isLockedOut(key, s.rotateAsPrinted("lb1"))
+}
+
+// lockOutAsPrinted takes the steps of "If a host is broken into", and returns the new key.
+func (s *site) lockOutAsPrinted() (key string) {
+	const heading = "## If a host is broken into"
+	_, section, _ := strings.Cut(read(s.t, "docs/security.md"), heading)
+	commands := regexp.MustCompile("`(\\(umask|sudo )[^`]*`").FindAllString(section, -1)
+	if len(commands) != 4 {
+		s.t.Fatalf("want the commands that create the key, start the agents, and list members and keys, got %q", commands)
+	}
+	for i, command := range commands {
+		commands[i] = strings.Trim(command, "`")
+	}
+	createKey, start, listMembers, listKeys := commands[0], commands[1], commands[2], commands[3]
+
+	s.on("web2", "echo new-token >/etc/serf/token")
+
+	key = strings.TrimSpace(s.on("lb1", createKey+"; cat new.key"))
+	s.put(trusted, "new.key", key)
+	s.on(trusted, s.block("security.md", heading))
+
+	s.on(trusted, start)
+	s.awaitAlive("lb1", trusted)
+	s.lacks(s.on("lb1", listMembers), "web3")
+	keys := s.on("lb1", listKeys)
+	s.wants(keys, key+"  [3/3]")
+	s.lacks(keys, strings.TrimSpace(s.on("web3", "cat /etc/serf/gossip.key")))
+
+	// The page warns that web3 gets requests until the last step.
+	s.await("lb1", "curl -s 'http://lb1/?[1-9]' | grep v2")
+	s.wants(section, "troubleshooting.md#a-listed-server-is-no-longer-a-member")
+	s.on("lb1", s.block("troubleshooting.md", "The next commands delete the file"))
+	s.awaitListed("10.0.0.3 10.0.0.4")
+	s.await("lb1", `test "$(curl -s 'http://lb1/?[1-20]' | sort -u)" = v1 && ! pgrep -f '^nginx: worker process is shutting'`)
+	return key
+}
+
+// awaitListed waits until the file of nginx on lb1 has exactly these addresses.
+func (s *site) awaitListed(addresses string) {
+	s.t.Helper()
+	s.await("lb1", `test "$(grep -o '10\.0\.0\.[0-9]*' `+upstream+` | sort | xargs)" = "`+addresses+`"`)
+}
