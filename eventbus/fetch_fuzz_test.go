@@ -32,7 +32,9 @@ func addFetchSeeds(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+	key := keyOf(2, []byte("deploy"), []byte("1"))
 	for _, b := range [][]byte{
+		requestFor([]EventKey{key, {math.MaxUint64, 0}, key}), requestFor([]EventKey{key}, 0),
 		nil, request, empty, lacking, reply, reply[:len(reply)/2],
 		appendFetch(nil, &fetchMessage{from: math.MaxUint64, width: 1 << 32, sums: make([]byte, 8*fetchRanges)}),
 		appendFetch(nil, &fetchMessage{sums: make([]byte, 8*fetchRanges+1)}),

@@ -1,0 +1,61 @@
+package eventbus
+
+import (
+	"encoding/binary"
+	"errors"
+	"testing"
+
+	"serf/sim/testutil"
+	"serf/swim/msgpack"
+)
+
+// requestFor returns a request for the events with the given keys, followed by extra bytes.
+func requestFor(keys []EventKey, extra ...byte) []byte {
+	var b []byte
+	for _, k := range keys {
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, k.LTime), k.Hash)
+	}
+	return msgpack.AppendRawBytes([]byte("\x40\x81\xa4Keys"), append(b, extra...))
+}
+
+func TestOnlyCheckLimitAcceptsALargeEvent(t *testing.T) {
+	u := newUser(t, func(c *UserConfig) { c.BytesMax = UserBytesMax })
+	large := PendingEvent{Name: "e", Payload: make([]byte, 9000)}
+	testutil.Want(t, "Check rejects it", errors.Is(u.Check(large), ErrTooLarge), true)
+	testutil.Want(t, "CheckLimit", u.CheckLimit(large), nil)
+	large.Payload = make([]byte, UserBytesMax-1)
+	testutil.Want(t, "above the limit after encoding", errors.Is(u.CheckLimit(large), ErrTooLarge), true)
+}
+
+// The reply has the age and the predecessor, which make the message longer than UserBytesMax.
+func TestLargestEventIsFetchedWithItsPredecessor(t *testing.T) {
+	sender := newUser(t, func(c *UserConfig) { c.BytesMax = UserBytesMax })
+	_, first, _ := sender.SendAfter(PendingEvent{Name: "a"}, true)
+	largest := PendingEvent{Name: "b", Payload: make([]byte, 9183)}
+	testutil.Require(t, sender.CheckLimit(largest))
+	message, second, _ := sender.SendAfter(largest, true)
+	testutil.Want(t, "longer than the limit", len(message) > UserBytesMax, true)
+
+	// The second receiver has packets for which the event is not large.
+	from := sender
+	for _, gossipBytesMax := range []int{1395, 20000, 1395} {
+		u := newUser(t, func(c *UserConfig) { c.GossipBytesMax = gossipBytesMax })
+		reply, _, err := from.AppendFetchReply(nil, requestFor([]EventKey{second.Key(), {LTime: 1}, second.Key()}))
+		testutil.Require(t, err)
+		got, err := u.MergeFetched(reply)
+		testutil.Require(t, err)
+		if len(got.Events) != 1 || u.Stats().Duplicate > 0 {
+			t.Fatalf("got %d events and %d duplicates, want one event", len(got.Events), u.Stats().Duplicate)
+		}
+		testutil.Want(t, "waits for the first event", u.Awaited(&got.Events[0]).is(first.Key()), true)
+		testutil.WantList(t, "lacks", []bool{u.Lacks(first.Key()), u.Lacks(second.Key())}, true, false)
+		from = u
+	}
+}
+
+func TestRequestWithInvalidKeysIsRejected(t *testing.T) {
+	for _, request := range [][]byte{requestFor(make([]EventKey, 1), 0), requestFor(make([]EventKey, fetchKeysMax+1))} {
+		_, _, err := newUser(t).AppendFetchReply(nil, request)
+		testutil.Want(t, "too many elements", errors.Is(err, ErrElements), true)
+	}
+}
