@@ -29,6 +29,7 @@ func (s *Stats) ErrorCounters(yield func(name string, n uint64)) {
 		{"coordinates_malformed", s.Coordinate.PayloadMalformed + s.Coordinate.PayloadVersion},
 		{"queries_unknown", s.QueryUnknown},
 		{"fetches_failed", s.FetchFailures},
+		{"event_offers_dropped", s.OffersDropped},
 		{"merges_refused", w.MergeIncompatible + w.MergeRefused},
 		{"members_incompatible", w.MergeSkipped},
 		{"acks_wrong_source", w.AckSource + w.NackSource},

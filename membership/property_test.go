@@ -23,6 +23,10 @@ func FuzzHostilePeer(f *testing.F) {
 			}
 		}
 	}
+	for _, peer := range []string{"a", "self", "unknown"} {
+		offer := wire.AppendOffer(nil, peer, eventbus.EventKey{LTime: 5, Hash: 1})
+		f.Add(offer, wire.AppendOffer(nil, peer, eventbus.EventKey{LTime: 1 << 63}), false)
+	}
 	f.Fuzz(func(t *testing.T, first, second []byte, ignoreOld bool) {
 		m := newTestCluster("self")
 		m.join("self", "a", "node-a", "node-b")

@@ -106,6 +106,8 @@ type Counters struct {
 	LostForgotten     uint64 // always 0: removed members are not kept
 	QueueWarnings     uint64 // warnings about long queues
 	QueuePruned       uint64 // broadcasts dropped because of MinQueueDepth
+
+	OffersDropped uint64 // offers of missing large events: too many, or their peer has failed
 }
 
 // Stats returns the current statistics.

@@ -28,8 +28,9 @@ func (p *Pipeline) noteOutage(ltime uint64) {
 	p.outage.add(ltime)
 }
 
-// NeedsHandover reports whether there are local events of an outage that no peer is known to have.
-func (p *Pipeline) NeedsHandover() bool { return p.outage.count > 0 }
+// NeedsHandover reports whether there are local events of an outage, or large ones, that no peer is
+// known to have.
+func (p *Pipeline) NeedsHandover() bool { return p.outage.count > 0 || p.HasUnconfirmed() }
 
 // CancelHandover notes that a peer sends no digests.
 //
@@ -37,16 +38,24 @@ func (p *Pipeline) NeedsHandover() bool { return p.outage.count > 0 }
 // complete handover, and hide the loss of the other events.
 func (p *Pipeline) CancelHandover() { p.outage = outage{} }
 
-// AppendHandover appends the next events of the outage, encoded for a push/pull. end is the
+// AppendHandover appends the next events of the handover, encoded for a push/pull. end is the
 // argument for OnHandedOver.
 func (p *Pipeline) AppendHandover(now time.Time, dst []byte) (_ []byte, end uint64) {
-	return p.userAt(now).AppendReplayFrom(dst, max(p.outage.first, p.outage.handed))
+	from := p.user.Time()
+	if p.outage.count > 0 {
+		from = max(p.outage.first, p.outage.handed)
+	}
+	if p.HasUnconfirmed() {
+		from = min(from, p.unconfirmed[0].LTime)
+	}
+	return p.userAt(now).AppendReplayFrom(dst, from)
 }
 
 // OnHandedOver notes that a peer has accepted the result of AppendHandover.
 func (p *Pipeline) OnHandedOver(end uint64) {
 	p.outage.handed = end
-	if !p.NeedsHandover() || end <= p.outage.latest {
+	p.unconfirmed.removeBefore(end)
+	if p.outage.count == 0 || end <= p.outage.latest {
 		return
 	}
 	handed, floor := p.outage, p.user.Floor()

@@ -59,6 +59,7 @@ type Counters struct {
 	LeaveNotAlive, UpdateUnknown, TagsMalformed, PruneDeferred, PruneCancelled, PrunesRepeated,
 	MembersEvicted, MembersFull, Conflicts, ConflictVotes, ConflictsLost, Reconnects, ReconnectsSkipped,
 	Rejoins, LostForgotten, QueueWarnings, QueuePruned uint64
+	OffersDropped uint64
 }
 
 // New returns the environment of a member that starts now. pool may be nil.

@@ -14,8 +14,9 @@ import (
 // handoverPingsMax is the number of alive members, and of failed ones, that are pinged at a time.
 const handoverPingsMax = 4
 
-// handover passes the local events of an outage to one peer, in push/pulls. It pings members until
-// one acks, and then sends that member one part after another.
+// handover passes the local events of an outage, and large events that no peer has downloaded, to
+// one peer in push/pulls. It pings members until one acks, and then sends that member one part
+// after another.
 //
 // An agent accepts a burst while it is cut off, and is stopped just when its link returns. A peer
 // would need seconds to notice that it lacks events, and does not fetch from a member that has

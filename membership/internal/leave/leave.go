@@ -197,6 +197,9 @@ func (l *Leaver) Fire(now time.Time) {
 func (l *Leaver) awaitsEventsUntil() (until, endBy int64) {
 	until = l.startedAt + int64(l.cfg.BroadcastTimeout)
 	switch {
+	case l.events.HasUnconfirmed() && l.table.OthersAlive(true):
+		// Peers can download large events only while this member has not departed.
+		return until, env.Never
 	case l.events.Pending() == 0 && l.handover.isPending():
 		if !l.handover.hasAck && !l.gossip.HasTarget() {
 			until = min(until, l.startedAt+firstAckRounds*int64(l.cfg.GossipInterval))
