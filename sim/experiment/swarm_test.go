@@ -39,6 +39,7 @@ type failedTrial struct {
 func repeatTrials(t *testing.T, trials []failedTrial) {
 	for _, failed := range trials {
 		trial := DrawTrial(failed.seed, failed.hosts)
+		trial.hardships.large = false // these trials have failed with small events
 		if out, err := trial.Run(); err != nil || out.Violation != nil {
 			t.Errorf("%v\nviolation %v, error %v\nearlier cause: %s", &trial, out.Violation, err, failed.why)
 		}

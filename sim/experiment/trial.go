@@ -11,6 +11,7 @@ import (
 
 	"serf/sim/experiment/internal/harness"
 
+	"serf/eventbus"
 	"serf/membership"
 	"serf/sim"
 )
@@ -266,6 +267,9 @@ func (t *Trial) Run() (Outcome, error) {
 	}
 	endHardships := t.hardships.begin(w, t.Seed)
 	r.load = trialLoad{world: w, rng: rand.New(rand.NewPCG(t.Seed, randomStream("load")))}
+	if t.hardships.large {
+		r.load.sizes = rand.New(rand.NewPCG(t.Seed, randomStream("sizes")))
+	}
 	r.load.step()
 	r.chaos()
 	out := Outcome{Trial: *t, Bound: promisedAgreement(t.Profile, t.Hosts)}
@@ -284,6 +288,9 @@ func (t *Trial) options() sim.Options {
 	c, _ := membership.DefaultConfig(t.Profile)
 	if t.tolerant {
 		c.Swim.ToleratedPause = time.Duration(c.Swim.SuspicionMult) * c.Swim.ProbeInterval
+	}
+	if t.hardships.large {
+		c.UserEventSizeLimit = eventbus.UserBytesMax
 	}
 	o := sim.Options{Seed: t.Seed, Hosts: t.Hosts, Network: t.Network, Cluster: &c, Direct: t.Direct, Shared: t.Shared, Skew: t.Skew}
 	startups := t.startups()

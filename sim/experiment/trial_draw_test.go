@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/sim"
 )
@@ -49,6 +50,23 @@ func TestHostsOfATrialHaveTheirOwnSettings(t *testing.T) {
 	if len(drawn) != 8 || mixed < 25 || shared < 5 || shared > 45 {
 		t.Errorf("%d of 8 combinations; of 50 trials, %d have several and %d share memory", len(drawn), mixed, shared)
 	}
+}
+
+func TestTrialsDownloadLargeEvents(t *testing.T) {
+	for seed := range uint64(50) {
+		trial := DrawTrial(seed, 4)
+		if !trial.hardships.large {
+			continue
+		}
+		trial.Select(nil)
+		trial.Network = sim.Network{LatencyMax: time.Millisecond}
+		out, err := trial.Run()
+		if err != nil || out.Violation != nil || out.measured["EventsFetched"] < 3 {
+			t.Errorf("%v: violation %v, error %v, %v events fetched", &trial, out.Violation, err, out.measured["EventsFetched"])
+		}
+		return
+	}
+	t.Error("no large events in 50 trials")
 }
 
 func TestBlocksInTrialsAreShort(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 type hardships struct {
 	stepping bool // wall clocks step forward and back
 	equal    bool // hosts send events with the same name and payload
+	large    bool // many events do not fit into a packet
 	// history, unless 0, is the number of events that are sent before the faults. One host then has
 	// a slow link, on which its state needs slowShare of the stream timeout.
 	history   int
@@ -53,6 +54,8 @@ func drawHardships(seed uint64, hosts int, faults []sim.Fault) hardships {
 	rng := rand.New(rand.NewPCG(seed, randomStream("hardship")))
 	h := hardships{stepping: rng.IntN(4) == 0, equal: rng.IntN(8) == 0}
 	if rng.IntN(8) > 0 || hosts > hostsSmallMax {
+		// The manual makes no promise for large events on a slow link.
+		h.large = rand.New(rand.NewPCG(seed, randomStream("large"))).IntN(5) == 0
 		return h
 	}
 	h.history = historyEventsMin + rng.IntN(historyEventsMax-historyEventsMin)
@@ -67,7 +70,7 @@ func drawHardships(seed uint64, hosts int, faults []sim.Fault) hardships {
 }
 
 // addsTraffic reports whether the values of the trial cannot be compared with Ranges.
-func (h *hardships) addsTraffic() bool { return h.equal || h.history > 0 }
+func (h *hardships) addsTraffic() bool { return h.equal || h.large || h.history > 0 }
 
 // String describes each hardship after a comma.
 func (h *hardships) String() (s string) {
@@ -76,6 +79,9 @@ func (h *hardships) String() (s string) {
 	}
 	if h.equal {
 		s += ", equal events"
+	}
+	if h.large {
+		s += ", large events"
 	}
 	if h.history > 0 {
 		s += fmt.Sprintf(", slow link at host %d with %d events", h.slowHost, h.history)
