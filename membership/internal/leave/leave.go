@@ -198,7 +198,7 @@ func (l *Leaver) awaitsEventsUntil() (until, endBy int64) {
 	until = l.startedAt + int64(l.cfg.BroadcastTimeout)
 	switch {
 	case l.events.HasUnconfirmed() && l.table.OthersAlive(true):
-		// Peers can download large events only while this member has not departed.
+		// Peers download large events from this member, which takes longer than gossip.
 		return until, env.Never
 	case l.events.Pending() == 0 && l.handover.isPending():
 		if !l.handover.hasAck && !l.gossip.HasTarget() {

@@ -76,7 +76,7 @@ func TestFailedOrEmptyDownloadDropsThePeersOffers(t *testing.T) {
 	}
 }
 
-func TestOnlyAliveMembersAreAskedForOfferedEvents(t *testing.T) {
+func TestFailedAndUnknownMembersAreNotAskedForEvents(t *testing.T) {
 	s := newScene(3)
 	s.Depart(2, false)
 	s.offer(0, 1, 1)
