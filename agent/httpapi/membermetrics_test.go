@@ -54,6 +54,29 @@ func TestMetricsNameMembersThatHaveDeparted(t *testing.T) {
 	}
 }
 
+func TestMetricsNameTheFirstAliveMember(t *testing.T) {
+	const alive = eventbus.StatusAlive
+	self := newMember("m", alive)
+	f := newFake(self)
+	url := serve(t, f)
+	for _, tt := range []struct {
+		members []*eventbus.Member
+		want    string
+	}{
+		{[]*eventbus.Member{self, newMember("z", alive)}, `member="m"`},
+		{[]*eventbus.Member{newMember("a", eventbus.StatusFailed), newMember("b", eventbus.StatusLeft),
+			newMember("c", eventbus.StatusLeaving), newMember("d", alive), self}, `member="d"`},
+		{[]*eventbus.Member{newMember("\"\n\xff", alive), self}, `member="\"\n` + "\ufffd\""},
+		{[]*eventbus.Member{newMember("m", eventbus.StatusLeft)}, ""},
+	} {
+		f.set(tt.members...)
+		_, text := request(t, "GET", url+"/metrics", "")
+		if got := strings.Join(samples(text, "serf_first_member"), "\n"); got != tt.want {
+			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}
+
 func TestLargeClusterNamesAllFailedMembersInFewSeries(t *testing.T) {
 	const members, failed = 5000, 100
 	var entries []*entry
