@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/rpc"
+	"serf/sim/testutil"
 )
 
 const (
@@ -39,6 +40,7 @@ var successes = []string{
 	"man DIR",
 	"members", "members -detailed -strict", "members -columns=name", "members -name=nope -role=x -status=nope -tag a=b -format=json",
 	"monitor", "monitor -log-level=debug -event=user -format=json", "monitor -no-log -text-payload", "monitor -no-events -reconnect",
+	"prune -dry-run -tag port_ok=1 LISTER", "prune LISTER",
 	"query up", "query -format=json -no-ack -node=nope -tag a=b -relay-factor=1 -timeout=1ms -wait -payload-file=- up",
 	"reachability", "reachability -verbose", "reachability -format=json",
 	"rtt n1", "rtt -all", "rtt -format=json n1 n1",
@@ -121,6 +123,7 @@ func commandRunner(t *testing.T) func(line string, stdout, stderr io.Writer) int
 	if err := os.WriteFile(keyFile, []byte(firstKey), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	testutil.Require(t, os.WriteFile(keyFile+"-hosts", []byte("#!/bin/sh\necho n1\n"), 0o700))
 	a := startAgent(program{}, "n1", "-encrypt-file="+keyFile, "-keyring-file="+keyFile+"ring.json",
 		"-event-handler=query:ok=true", "-tag=port_ok=1", "-check=ok=exec:true", slowChecks)
 	t.Cleanup(func() {
@@ -128,7 +131,7 @@ func commandRunner(t *testing.T) func(line string, stdout, stderr io.Writer) int
 		<-a.exited
 	})
 	m := a.awaitOutput(t, banner)
-	words := strings.NewReplacer("OWN", m[1], "KEYFILE", keyFile, "DIR", t.TempDir())
+	words := strings.NewReplacer("OWN", m[1], "KEYFILE", keyFile, "LISTER", keyFile+"-hosts", "DIR", t.TempDir())
 	return func(line string, stdout, stderr io.Writer) int {
 		interrupts := make(chan os.Signal, 1)
 		// These commands do not end otherwise.

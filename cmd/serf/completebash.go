@@ -28,7 +28,7 @@ _serf_members() {
 }
 
 _serf() {
-    local cur=${COMP_WORDS[COMP_CWORD]} flag=${COMP_WORDS[COMP_CWORD-1]} command= flags= valued= paths= members= words= i
+    local cur=${COMP_WORDS[COMP_CWORD]} flag=${COMP_WORDS[COMP_CWORD-1]} command= flags= valued= paths= members= words= program= i
     COMPREPLY=()
     for ((i = 1; i < COMP_CWORD; i++)); do
         if [[ ${COMP_WORDS[i]} != -* ]]; then
@@ -63,6 +63,8 @@ _serf() {
         COMPREPLY=($(compgen -W "${flags// ---/ --}" -- "$cur"))
     elif [[ $cur != -* && " $members " == *" name "* ]]; then
         _serf_members "${cur//\\/}"
+    elif [[ $cur != -* && $cur && $program ]]; then
+        _serf_lines "${cur//\\/}" < <(compgen -c -- "${cur//\\/}")
     elif [[ $cur == -* || -z $words ]]; then
         COMPREPLY=($(compgen -W "$flags" -- "$cur"))
     else
@@ -91,6 +93,9 @@ func bashCompletion(commands []*cli.Command) string {
 			{"words", argumentValues[c.Name]},
 		} {
 			fmt.Fprintf(&table, "        %s='%s'\n", v[0], v[1])
+		}
+		if takesProgram(c) {
+			table.WriteString("        program=yes\n")
 		}
 		table.WriteString("        ;;\n")
 	}

@@ -30,6 +30,9 @@ func fishCompletion(commands []*cli.Command) string {
 		if takesMembers(c) {
 			fmt.Fprintf(&b, "complete -c serf -n %s -a '(__serf_members)'\n", seen)
 		}
+		if takesProgram(c) {
+			fmt.Fprintf(&b, "complete -c serf -n %s -a '(__fish_complete_command)'\n", seen)
+		}
 		if words := argumentValues[c.Name]; words != "" {
 			fmt.Fprintf(&b, "complete -c serf -n %s -a %s\n", seen, quoted(words))
 		}

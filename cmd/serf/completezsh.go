@@ -16,11 +16,11 @@ _serf_members() {
 }
 
 _serf() {
-    local -a commands
-    commands=(
+    local -a subcommands # "commands" would hide the programs in PATH
+    subcommands=(
 %s    )
     if (( CURRENT == 2 )); then
-        _describe command commands
+        _describe command subcommands
         return
     fi
     local command=$words[2]
@@ -58,6 +58,9 @@ func zshArguments(c *cli.Command) string {
 	}
 	if takesMembers(c) {
 		specs = append(specs, quoted("*:member:_serf_members"))
+	}
+	if takesProgram(c) {
+		specs = append(specs, quoted(":program: _command_names -e")) // the space keeps -e first
 	}
 	if len(specs) == 0 {
 		return ""

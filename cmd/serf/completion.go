@@ -71,6 +71,9 @@ var argumentValues = map[string]string{"completion": "bash zsh fish"}
 // takesMembers reports whether the arguments of c are names of members.
 func takesMembers(c *cli.Command) bool { return c.Name == "force-leave" || c.Name == "rtt" }
 
+// takesProgram reports whether the argument of c is a program.
+func takesProgram(c *cli.Command) bool { return c.Name == "prune" }
+
 // takesMember reports whether the value of a flag is the name of a member.
 func takesMember(f cli.Flag) bool { return f.(cli.DocGenerationFlag).GetDefaultText() == "<node>" }
 

@@ -52,6 +52,8 @@ func TestBashCompletes(t *testing.T) {
 		{"serf|agent|-config-file|o", "other.json"},
 		{"serf|force-leave|", `web\ 1|web2|d\ b`},
 		{"serf|force-leave|-pr", "-prune"},
+		{"serf|prune|-dr", "-dry-run"},
+		{"serf|prune|-dry-run|_serf_mem", "_serf_members"},
 		{"serf|rtt|web2|d", `d\ b`},
 		{"serf|rtt|web\\ ", `web\ 1`},
 		{"serf|query|-node|=|web", `web\ 1|web2`},
@@ -132,11 +134,12 @@ func TestZshCompletes(t *testing.T) {
 	}
 	lines := []string{
 		"serf mem", "serf force-leave d", "serf rtt web2 d", "serf query -node=d",
-		"serf agent -config-file=my", "serf agent -config-file my", "serf members -status=al",
+		"serf agent -config-file=my", "serf agent -config-file my", "serf members -status=al", "serf prune -dry-run dirna",
 	}
 	want := []string{
 		"serf members ", `serf force-leave d\ b `, `serf rtt web2 d\ b `, `serf query -node=d\ b `,
 		`serf agent -config-file=my\ conf.json `, `serf agent -config-file my\ conf.json `, "serf members -status=alive ",
+		"serf prune -dry-run dirname ",
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()

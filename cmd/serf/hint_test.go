@@ -14,7 +14,7 @@ import (
 // networkCommands calls every command that connects to an agent.
 var networkCommands = [][]string{
 	{"event", "x"}, {"force-leave", "x"}, {"info"}, {"join", "x"}, {"keys", "-list"}, {"keys", "-rotate=x"}, {"leave"}, {"members"},
-	{"monitor"}, {"query", "x"}, {"reachability"}, {"rtt", "x"}, {"rtt", "-all"}, {"tags", "-list"}, {"watch"},
+	{"monitor"}, {"prune", "x"}, {"query", "x"}, {"reachability"}, {"rtt", "x"}, {"rtt", "-all"}, {"tags", "-list"}, {"watch"},
 }
 
 // TestCommandsTimeOut runs every command against a server that accepts connections and sends

@@ -7,12 +7,18 @@ import (
 	"strings"
 )
 
-// scalingSite is a site that follows "Autoscaling". Its provider is the file /root/hosts of each
-// load balancer.
+// scalingSite is a site with web servers and workers that follows "Autoscaling". Its provider is
+// the file /root/hosts of each load balancer.
 type scalingSite struct {
 	*wholeSite
 	job string // of cron, with its errors on the standard output
 }
+
+// otherHosts are the hosts that exist throughout, besides web servers.
+const otherHosts = "ci lb1 lb2 lb3 worker1 "
+
+// pastedJob runs the script that the manual had before serf prune, and that users have pasted.
+const pastedJob = "env -i PATH=/usr/local/bin:/usr/bin:/bin timeout -v 55 prune-hosts"
 
 func testAutoscaling(s *site) {
 	w := scalingSite{s.startWholeSite(), s.cronJob(s.heading) + " 2>&1"}
@@ -20,6 +26,9 @@ func testAutoscaling(s *site) {
 		s.install(s.heading, lb.host)
 		lb.write("/usr/local/bin/list-hosts", "#!/bin/sh\ncat /root/hosts\n")
 	}
+	w.balancers[0].copy("testdata/prune-hosts", "/usr/local/bin/prune-hosts")
+	w.launchWorker("worker1")
+	w.prune(allServers, "") // before the first release
 	w.runJob(withoutWaits(releaseJob+"2"), 0)
 	web4 := w.launch("web4")
 	w.awaitRelease("v2", allServers+" web4")
@@ -30,15 +39,19 @@ func testAutoscaling(s *site) {
 
 	w.checkExistingHostsStay()
 	w.checkReleaseDelaysPruning()
+	w.checkPastedScript()
 	w.loseHosts(20)
-	w.prune(allServers)
+	w.loseWorkers()
+	w.prune(allServers, `(web[12]\d\n|worker[23]\n)*`)
 	w.awaitMembers(allServers)
-	w.prune(allServers) // as cron does, in case a web server has missed a prune
+	w.ci.await("serf members -tag role=worker -columns=name | xargs", "^worker1\n$")
+	w.prune(allServers, `(web[012]\d?\n)*`) // as cron does, in case a web server has missed a prune
 	w.ci.await("serf release -list -service=http -format=json | jq -r .servers[].member | xargs", "^"+allServers+"\n$")
 
 	w.runJob(withoutWaits(releaseJob+"3"), 0, "Released v3 on 3 of 3 servers")
 	w.ci.await("serf members -tag port_http=80 -columns=name | xargs", "^"+allServers+"\n$")
 	w.runJob("serf run -service=http health", 0, "3 ok")
+	w.runJob("serf run -all health", 0, "8 ok")
 	w.runJob("serf keygen >new.key; serf keys -rotate=- -key-file=new.key", 0)
 	w.checkSocketAndToken()
 }
@@ -53,23 +66,55 @@ func (w scalingSite) launch(name string) *host {
 	return h
 }
 
+// launchWorker starts a host from an image with another role, and without a service.
+func (w scalingSite) launchWorker(name string) *host {
+	w.Helper()
+	h := w.newHost(name)
+	w.install(monitorRecipe, h)
+	h.shWithAgentUnit(strings.Replace(w.printed(w.heading, "echo"), `"web", "port_http": "80"`, `"worker"`, 1))
+	h.MustStart(w)
+	for _, lb := range w.balancers {
+		lb.await("serf members -tag role=worker -name="+name, "alive")
+	}
+	return h
+}
+
+// loseWorkers starts two workers, which then go with and without a shutdown.
+func (w scalingSite) loseWorkers() {
+	worker2, worker3 := w.launchWorker("worker2"), w.launchWorker("worker3")
+	worker2.leave()
+	worker2.destroy()
+	worker3.destroy()
+	for _, lb := range w.balancers {
+		lb.await("serf members -tag role=worker -status='failed|left' -columns=name | xargs", "^worker2 worker3\n$")
+	}
+}
+
 // drain runs the lifecycle hook, without its wait.
 func (w scalingSite) drain(h *host) {
 	w.Helper()
 	h.sh(strings.Replace(w.printed(w.heading, "serf tags"), "sleep 30", "sleep 0", 1))
 }
 
-// prune runs the job on all load balancers concurrently, while the provider has these hosts.
-// Each job must succeed without output.
-func (w scalingSite) prune(existing string) {
+// setWebServers makes the provider list these web servers, and the other hosts.
+func (w scalingSite) setWebServers(existing string) {
 	w.Helper()
 	for _, lb := range w.balancers {
-		lb.write("/root/hosts", strings.ReplaceAll(existing, " ", "\n")+"\n")
+		lb.write("/root/hosts", strings.ReplaceAll(otherHosts+existing, " ", "\n")+"\n")
+	}
+}
+
+// prune runs the job on all load balancers concurrently, while the provider has these web servers.
+// Each job must succeed, with output that matches a pattern.
+func (w scalingSite) prune(existing, pattern string) {
+	w.Helper()
+	w.setWebServers(existing)
+	for _, lb := range w.balancers {
 		lb.sh("rm -f mail; (set +e; " + w.job + "; echo status $?) >mail 2>&1 &")
 	}
 	for _, lb := range w.balancers {
 		lb.await("cat mail", `status \d+\n$`)
-		lb.expect("cat mail", 0, "^status 0\n$")
+		lb.expect("cat mail", 0, "^"+pattern+"status 0\n$")
 	}
 }
 
@@ -86,7 +131,9 @@ func (w scalingSite) checkExistingHostsStay() {
 	web2.Host.SetCarrier(false)
 	web3.Kill()
 	w.awaitStatus("failed", "web2 web3 web4")
-	w.prune(allServers)
+	w.balancers[0].expect(w.printed(w.heading, "serf prune"), 0, "^web4\n$")
+	w.awaitStatus("failed", "web2 web3 web4")
+	w.prune(allServers, `(web4\n)?`)
 	w.awaitMembers(allServers)
 	web2.Host.SetCarrier(true)
 	web3.MustStart(w)
@@ -107,10 +154,24 @@ func (w scalingSite) checkReleaseDelaysPruning() {
 	w.ci.await("serf release -list -service=http", `web0 +v3 +serving.*\nweb1 +unfinished +installing`)
 	web0.destroy()
 	w.awaitStatus("failed", "web0")
-	w.prune(allServers)
+	w.prune(allServers, "")
+	w.balancers[0].expect(pastedJob+" 2>&1", 0, "^$")
 	w.awaitMembers(servers)
 	web1.sh("echo >resume")
 	w.awaitJob(2, "web0")
+}
+
+// checkPastedScript lets the earlier script keep web0 while the provider lists it, then prune it.
+func (w scalingSite) checkPastedScript() {
+	lb := w.balancers[0]
+	lb.await("serf release -list -service=http -format=json | jq .in_progress", "^null\n$")
+	w.setWebServers(allServers + " web0:stopped")
+	lb.expect(pastedJob+" 2>&1", 0, "^$")
+	lb.expect(w.job, 0, "^$")
+	w.awaitMembers("web0 " + allServers)
+	w.setWebServers(allServers)
+	lb.expect(pastedJob+" 2>&1", 0, "^$")
+	w.awaitMembers(allServers)
 }
 
 // loseHosts starts n hosts, which then go with or without the hook, and with or without a shutdown.
@@ -143,7 +204,7 @@ func (w scalingSite) loseHosts(n int) {
 func (w scalingSite) checkSocketAndToken() {
 	lb := w.balancers[0]
 	lb.leave()
-	lb.expect(w.job, 1, "prune-hosts: Error connecting")
+	lb.expect(w.job, 1, "Error connecting")
 	w.webs[2].destroy()
 	for _, h := range []*host{w.ci, w.webs[0], w.webs[1]} {
 		h.await("serf members -name=web3", "failed")
@@ -152,7 +213,7 @@ func (w scalingSite) checkSocketAndToken() {
 	lb.sh("umask 077; serf keygen >token; serf agent -config-dir=/etc/serf -node=" + lb.Node +
 		" -rpc-addr=unix:///run/serf.sock -rpc-auth-file=token >agent.log 2>&1 &")
 	lb.await(variables+"serf members -strict -status=alive -tag role=web -columns=name | xargs", "^web1 web2\n$")
-	lb.write("/root/hosts", "web1\nweb2\n")
-	lb.expect(strings.Replace(w.job, "PATH=", variables+"PATH=", 1), 0, "^$")
+	w.setWebServers("web1 web2")
+	lb.expect(strings.Replace(w.job, "PATH=", variables+"PATH=", 1), 0, "^web3\n$")
 	w.ci.await("serf members -name=web3", `^\s*$`)
 }

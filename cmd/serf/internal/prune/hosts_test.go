@@ -1,0 +1,83 @@
+package prune
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
+)
+
+func TestNamesAreFoundInAnyOutput(t *testing.T) {
+	for _, tt := range []struct {
+		name, output string
+		want         bool
+	}{
+		{"web3", "web3", true},
+		{"web3", "web30 web3-b web3_b aweb3 a-web3 web", false},
+		{"web3", "NAME\r\n\n\"web1\",\tweb2\n WEB3 \r", true},
+		{"web3", `[{"Name":"web3"}]`, true},
+		{"web3", "web3:stopped", true},
+		{"web3", "zones/a/instances/web3", true},
+		{"web3", "“web3”\u00a0", true},
+		{"web3", "web1\x00web3\x00", true},
+		{"web3", "web1 \x1b[1;31mweb3\x1b[0m", true},
+		{"web3", `"web1\nweb3"`, true},
+		{"web3", `"\u001b[31mweb3\u001b[0m"`, true},
+		{"büro", `"b\u00fcro"`, true},
+		{`a\nb`, `a\nb`, true},
+		{"web3", "\ufeffweb3\r\n", true},
+		{"web3", "\xff\xfew\x00e\x00b\x003\x00", true},
+		{"web3", "w\x00e\x00b\x003\x00", true},
+		{"büro", "\xfe\xff\x00B\x00\xdc\x00R\x00O", true},
+		{"büro", "b\xfcro", true},
+		{"b\xfcro", "b\xfcro", true},
+		{"web-3", "WEB_3", true},
+		{"web_3", "web-3", true},
+		{"c d", "web1\nc d\n", true},
+		{" c d ", "c d", true},
+		{" ", "web1", true},
+		{"a b", "a\nb", false},
+		{"it's", "it's", true},
+		{"*", "web1", false},
+		{"-v", "web1", false},
+		{"web.", "web1", false},
+
+		{"web3", "web3.example.com.", true},
+		{"ip-10-0-0-2.ec2.internal", "ip-10-0-0-2\n", true},
+		{"ip-10-0-0-2.ec2.internal", "ip-10-0-0-20\n", false},
+		{"web3.east.example", "web3.west.example", false},
+		{"app.example", "my.app", false},
+		{"10.0.0.2", "10.0.0.20 10", false},
+		{"web.3", "web.1 web", false},
+	} {
+		if got := findHosts([]byte(tt.output), []string{tt.name}).mayExist(tt.name); got != tt.want {
+			t.Errorf("%q in %q: got %v, want %v", tt.name, tt.output, got, tt.want)
+		}
+	}
+}
+
+func TestListOfOneDomainDoesNotConfirmAnother(t *testing.T) {
+	alive := []string{"db.east", "web1.east", "web1.west"}
+	testutil.WantList(t, "short names", findHosts([]byte("db web1"), alive).unconfirmed(alive), "web1.east", "web1.west")
+	testutil.WantList(t, "whole names", findHosts([]byte("db web1.east web1.west"), alive).unconfirmed(alive))
+}
+
+// The script that users have pasted keeps a name if grep -qiwF finds it, with _ in place of each -.
+func TestNamesThatThePastedScriptKeepsAreKept(t *testing.T) {
+	part := rapid.SampledFrom([]string{"a", "B", "1", "-", "_", ".", " ", ":", "\n", "\r", "\"", "é", "É", "\ufeff"})
+	text := func(t *rapid.T, label string, least int) string {
+		return strings.Join(rapid.SliceOfN(part, least, 4).Draw(t, label), "")
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		name := text(t, "name", 1)
+		output := text(t, "before", 0) + strings.ToUpper(name) + text(t, "after", 0)
+		word := regexp.QuoteMeta(strings.ReplaceAll(name, "-", "_"))
+		isKept := regexp.MustCompile(`(?i)(^|\W)` + word + `(\W|$)`).MatchString(strings.ReplaceAll(output, "-", "_"))
+		if isKept && !findHosts([]byte(output), []string{name}).mayExist(name) {
+			t.Fatalf("%q is not found in %q", name, output)
+		}
+	})
+}

@@ -1,0 +1,105 @@
+//go:build unix
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"serf/agent"
+	"serf/agent/rpc"
+	"serf/eventbus"
+	"serf/membership"
+	"serf/sim/testutil"
+)
+
+// writeLister writes a program for serf prune.
+func writeLister(t *testing.T, script string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "list-hosts")
+	// A process that another test starts now would keep the file open, and so not executable.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	testutil.Require(t, os.WriteFile(path, []byte("#!/bin/sh\n"+script+"\n"), 0o755))
+	return path
+}
+
+func TestPruneRemovesAndPrintsMembers(t *testing.T) {
+	t.Parallel()
+	stop := func(a *runningCommand) {
+		a.stop()
+		<-a.exited
+	}
+	// n1 is a server without releases.
+	n1 := startAgent(program{}, "n1", "-tag=role=web", "-tag=port_http=80")
+	defer stop(n1)
+	addrs := n1.awaitOutput(t, banner)
+	departed := map[string]string{"c d": "web", "-v": "web", "w1": "worker"}
+	var agents []*runningCommand
+	for name, role := range departed {
+		a := startAgent(program{}, name, "-tag=role="+role, "-join="+addrs[1])
+		defer stop(a)
+		a.awaitOutput(t, banner)
+		agents = append(agents, a)
+	}
+	for _, a := range agents {
+		a.signals <- os.Interrupt
+	}
+	left := func() string {
+		out, _, _ := runOn(addrs[2], false, "members", "-status=left", "-columns=name")
+		return out
+	}
+	testutil.Eventually(t, "all have left", func() bool { return left() == "-v\nc d\nw1\n" })
+
+	lister := writeLister(t, "echo N1.example.com; echo c d:stopped")
+	for _, step := range []struct {
+		args      []string
+		status    int
+		out, left string
+	}{
+		{[]string{"-dry-run", lister}, 0, "-v\nw1\n", "-v\nc d\nw1\n"},
+		{[]string{lister, "-dry-run"}, 1, "Specify one program", "-v\nc d\nw1\n"},
+		{[]string{"-tag=role=web", "-tag=role=worker", lister}, 1, "-tag role is given twice", "-v\nc d\nw1\n"},
+		{[]string{"-tag=role=", lister}, 1, "-tag role has no value", "-v\nc d\nw1\n"},
+		{[]string{"no-such lister"}, 1, "Nothing was pruned: cannot start no-such lister: ", "-v\nc d\nw1\n"},
+		{[]string{"-tag=role=web|wo", lister}, 0, "-v\n", "c d\nw1\n"},
+		{[]string{lister}, 0, "w1\n", "c d\n"},
+		{[]string{lister}, 0, "", "c d\n"},
+	} {
+		out, errs, status := runOn(addrs[2], false, append([]string{"prune"}, step.args...)...)
+		if status != step.status || !strings.HasPrefix(out, step.out) || (status == 0 && out+errs != step.out) {
+			t.Errorf("serf prune %q: exit status %d, printed %q and %q, want %q", step.args, status, out, errs, step.out)
+		}
+		testutil.Eventually(t, fmt.Sprintf("%q are left after %q", step.left, step.args), func() bool { return left() == step.left })
+	}
+}
+
+func TestPruneFailsWithTheCause(t *testing.T) {
+	t.Parallel()
+	rated := func(quality agent.ViewQuality) func() agent.RatedView {
+		members := []*eventbus.Member{
+			{Name: "db", Status: eventbus.StatusFailed}, {Name: "n1", Status: eventbus.StatusAlive},
+			{Name: "stuck", Status: eventbus.StatusFailed}, {Name: "web", Status: eventbus.StatusFailed},
+		}
+		view := &membership.View{Local: members[1], Members: members}
+		return func() agent.RatedView { return agent.RatedView{View: view, Quality: quality} }
+	}
+	for _, tt := range []struct {
+		view         func() agent.RatedView
+		script, want string
+	}{
+		{nil, "echo n1", "Nothing was pruned: the agent is HashiCorp Serf or an older version;"},
+		{rated(agent.ViewIsolated), "echo n1", "Nothing was pruned: isolated: "},
+		{rated(agent.ViewJoined), "echo n1; exit 2", "list-hosts has failed: exit status 2\n"},
+		{rated(agent.ViewJoined), "echo n1", "db\nError pruning stuck: timed out broadcasting node removal\n"},
+	} {
+		out, _, status := runOn(fakeAgent(t, rpc.ServerConfig{RatedView: tt.view}), false, "prune", writeLister(t, tt.script))
+		if status != exitFailure || !strings.Contains(out, tt.want) {
+			t.Errorf("exit status %d, printed %q, want %q", status, out, tt.want)
+		}
+	}
+}
