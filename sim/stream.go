@@ -23,6 +23,7 @@ type letter struct {
 	opened int64         // when the stream of a request was accepted
 
 	eventClock uint64 // of the sender, before the input that has caused the message
+	after1970  bool   // by the wall clock of the sender
 }
 
 // pack encodes the message of e. It copies the bytes, which belong to the member.
@@ -30,7 +31,7 @@ func (h *host) pack(e *swim.Effect, initiator bool) letter {
 	l := letter{state: e.State, body: slices.Clone(e.Body), key: h.primary()}
 	w := h.world
 	message := l.body
-	l.eventClock = h.seen.clocks.Event
+	l.eventClock, l.after1970 = h.seen.clocks.Event, h.now().Add(h.stepped).UnixMilli() > 0
 	if d := w.record.digests; l.state != nil && d != nil && w.options.Direct {
 		w.scratch = swim.AppendStateHead(w.scratch[:0], l.state)
 		size := len(w.scratch) + d.of(l.state.Members).bytes + len(l.state.User)
@@ -283,7 +284,8 @@ func (h *host) receiveState(from int, x swim.Exchange, l letter, opened int64) {
 func (h *host) floorOf(x swim.Exchange, l letter) uint64 {
 	wasFound := !h.startup().RetryJoin && (x.IsAccepted() || !l.state.Join)
 	hasJustStarted := time.Duration(h.world.clock.now-h.born) < h.world.Config().EventHold
-	if !wasFound || hasJustStarted || bytes.Contains(l.state.User, []byte("\xa4Time")) {
+	hasTime := l.after1970 && bytes.Contains(l.state.User, []byte("\xa7Payload"))
+	if !wasFound || hasJustStarted || hasTime {
 		return l.eventClock
 	}
 	return max(1, l.eventClock-min(l.eventClock, eventbus.ReplaySlots))
