@@ -76,7 +76,7 @@ func (t *Table) Get(i uint32) Record {
 func (t *Table) Self() uint32 { return t.self }
 
 // Len returns the number of members in the table. This includes the local member and departed
-// members that have not been reaped. All formulas use it as the cluster size.
+// members that have not been reaped. Most formulas use it as the cluster size.
 func (t *Table) Len() int { return t.len }
 
 // Cap returns a number above all member indexes that were ever in use.
