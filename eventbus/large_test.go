@@ -3,7 +3,9 @@ package eventbus
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"testing"
+	"time"
 
 	"serf/sim/testutil"
 	"serf/swim/msgpack"
@@ -58,4 +60,35 @@ func TestRequestWithInvalidKeysIsRejected(t *testing.T) {
 		_, _, err := newUser(t).AppendFetchReply(nil, request)
 		testutil.Want(t, "too many elements", errors.Is(err, ErrElements), true)
 	}
+}
+
+func TestRingLimitsOnlyLargeEventsByTheirBytes(t *testing.T) {
+	const size, small = 8192, 30000
+	const fitting = ringLargeBytesMax / size
+	payload := make([]byte, size)
+	for policy, wantFirst := range map[Policy]uint64{DropOldest: 10, DropNewest: 0} {
+		r := NewRing(Filter{}, 1<<16, policy)
+		for i := range uint64(fitting + 10) {
+			r.Push(&Event{Type: User, LTime: i, Payload: payload})
+		}
+		for range small {
+			r.Push(&Event{Type: User, Payload: payload[:smallBytesMax]})
+		}
+		first, _ := r.Next()
+		r.Push(&Event{Type: User, Payload: payload})
+		testutil.WantList(t, "first event, dropped events", []uint64{first.LTime, r.Dropped()}, wantFirst, 10)
+	}
+}
+
+func TestWindowOfLargeEventsEndsEarly(t *testing.T) {
+	const size = 8192
+	c, payload := NewUserCoalescer(time.Hour, time.Hour), make([]byte, size-4)
+	for i := range 3 * windowLargeBytesMax / size {
+		c.Push(start, Event{Type: User, Coalesce: true, LTime: uint64(i), Name: "same", Payload: payload})
+	}
+	testutil.Want(t, "events with one name", len(drain(c)), 0)
+	for i := range windowLargeBytesMax/size + 5 {
+		c.Push(start, Event{Type: User, Coalesce: true, LTime: 1, Name: fmt.Sprintf("%04d", i), Payload: payload})
+	}
+	testutil.Want(t, "events with different names", len(drain(c)), windowLargeBytesMax/size)
 }

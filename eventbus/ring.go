@@ -13,7 +13,8 @@ const (
 // Ring is a bounded ring buffer for the events of one subscriber. Several Rings can share events,
 // so that many slow subscribers use little more memory than one. It is not safe for concurrent use.
 //
-// Invariants: len ≤ len(buffer) ≤ capacity; the events start at buffer[head] and wrap around.
+// Invariants: len ≤ len(buffer) ≤ capacity; the events start at buffer[head] and wrap around;
+// large is the sum of their largeBytes, at most ringLargeBytesMax.
 type Ring struct {
 	filter   Filter
 	policy   Policy
@@ -21,28 +22,35 @@ type Ring struct {
 	buffer   []*Event
 	head     int
 	len      int
+	large    int
 	dropped  uint64
 }
 
 // ringStart is the initial size of the buffer in events. Most subscribers need no more.
 const ringStart = 8
 
-// NewRing returns an empty Ring for up to capacity events (at least one) that match filter.
+// ringLargeBytesMax limits the large user events in a Ring, which would otherwise need ten times
+// the memory of a Ring that is full of small ones. It is more than twice the history of events.
+const ringLargeBytesMax = 24 << 20
+
+// NewRing returns an empty Ring for up to capacity events (at least one) that match filter. The
+// Ring is also full if its user events of more than 1,400 bytes have 24 MiB together.
 func NewRing(filter Filter, capacity int, policy Policy) *Ring {
 	return &Ring{filter: filter, policy: policy, capacity: max(1, capacity)}
 }
 
 // Push adds e if it matches the filter. The caller must not change e afterwards. A full Ring drops
-// and counts one event.
+// and counts as many events as necessary.
 //
 // A subscriber that stops reading must neither block the agent nor use unlimited memory.
 func (r *Ring) Push(e *Event) {
 	if !r.filter.Match(*e) {
 		return
 	}
-	if r.len == r.capacity {
+	size := largeBytes(e)
+	for r.len == r.capacity || r.large+size > ringLargeBytesMax {
 		r.dropped++
-		if r.policy == DropNewest {
+		if r.policy == DropNewest || r.len == 0 {
 			return
 		}
 		r.Next()
@@ -52,6 +60,7 @@ func (r *Ring) Push(e *Event) {
 	}
 	r.buffer[(r.head+r.len)%len(r.buffer)] = e
 	r.len++
+	r.large += size
 }
 
 func (r *Ring) grow() {
@@ -70,6 +79,7 @@ func (r *Ring) Next() (Event, bool) {
 	r.buffer[r.head] = nil
 	r.head = (r.head + 1) % len(r.buffer)
 	r.len--
+	r.large -= largeBytes(e)
 	return *e, true
 }
 

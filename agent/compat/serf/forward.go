@@ -12,7 +12,7 @@ import (
 const (
 	// queuedEventsMax is the number of events that wait for the reader of EventCh. It is enough for
 	// the joins of the largest cluster. The queue grows on demand, to about 45 MB with user events
-	// of the default maximum size.
+	// of the default maximum size. The subscription has its own limit for large events.
 	queuedEventsMax = 1 << 16
 	// dropLogInterval is the time between two checks for dropped events.
 	dropLogInterval = 5 * time.Second
