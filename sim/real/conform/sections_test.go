@@ -64,6 +64,7 @@ var (
 	inDigests      = section{protocolPage, "Digests"}
 	inHashes       = section{protocolPage, "Hashes"}
 	inComparison   = section{protocolPage, "Comparison"}
+	inLargeEvents  = section{protocolPage, "Large events"}
 	inFetch        = section{protocolPage, "Fetch"}
 	inPushPull     = section{protocolPage, "Push/pull"}
 	inProfiles     = section{protocolPage, "Profiles"}

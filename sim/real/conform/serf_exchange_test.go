@@ -129,6 +129,15 @@ var exchangeChecks = []check{
 			p.pushPull(a, true, serfState(s), p.self(1))
 			a.awaitStored("rejoined")
 		}},
+	{"8.2", "large-event-is-merged", wire, inUserState,
+		"The agent stores an event of 9,000 bytes from a user state, also if it has ignored an offer of that event.", func(t *trial) {
+			a, p := t.cluster()
+			e := largeEvent
+			p.send(a, user(serfJoin, offer{contentHash(e), e.LTime, 0, p.name}))
+			s := serfStateFields{EventLTime: e.LTime + 1, Events: []*eventSlot{{e.LTime, []slotEvent{{e.Name, e.Payload}}}}}
+			p.pushPull(a, false, serfState(s), p.self(1))
+			a.awaitAllStored(event(e.LTime, e.Name, e.Payload))
+		}},
 	{"8.2", "what-is-learned-is-not-gossiped", wire, inUserState,
 		"An event from the user state of a peer is stored, even with unknown keys, but not gossiped.", func(t *trial) {
 			a, p := t.cluster()

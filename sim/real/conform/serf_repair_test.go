@@ -3,6 +3,7 @@
 package conform
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"net/netip"
@@ -24,6 +25,12 @@ type (
 		Sums                  []byte
 		Events                [][]byte
 	}
+	// offer is a join intent that offers a large event, and download the request for such events.
+	offer struct {
+		EventHash, EventLTime, LTime uint64
+		Node                         string
+	}
+	download   struct{ Keys []byte }
 	comparison struct {
 		Node, From string
 		Intent     uint64
@@ -61,9 +68,9 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-func eventHash(e userEvent) uint64 {
-	return mix(mix(e.LTime) + fnvFrom((fnv([]byte(e.Name))^0x100)*fnvPrime, e.Payload))
-}
+func contentHash(e userEvent) uint64 { return fnvFrom((fnv([]byte(e.Name))^0x100)*fnvPrime, e.Payload) }
+
+func eventHash(e userEvent) uint64 { return mix(mix(e.LTime) + contentHash(e)) }
 
 // memberSum returns the hash of the members in the table of an agent.
 func (a *agentProc) memberSum() (sum uint64) {
@@ -134,7 +141,7 @@ func (p *peer) requestPayload(a *agentProc, kind byte, v any) []byte {
 }
 
 // fetch returns the events in the reply to a request.
-func (p *peer) fetch(a *agentProc, request fetch) (events []agedEvent, reply fetch) {
+func (p *peer) fetch(a *agentProc, request any) (events []agedEvent, reply fetch) {
 	b := p.requestPayload(a, serfFetch, request)
 	p.t.expect(len(b) > 0 && b[0] == serfFetch, "Serf message 64 as payload", b)
 	reply = decodeAs[fetch](b[1:])
@@ -190,6 +197,9 @@ func namesOf(events []agedEvent) (names []string) {
 	}
 	return names
 }
+
+// largeEvent does not fit into a packet.
+var largeEvent = userEvent{LTime: 1, Name: "large", Payload: bytes.Repeat([]byte("x"), 9000)}
 
 var repairChecks = []check{
 	{"20", "probes-request-a-digest", extension, inDigests,
@@ -277,6 +287,34 @@ var repairChecks = []check{
 			p.send(a, user(serfUserEvent, userEvent{LTime: 2, Name: "later"}))
 			p.await("a later event", isEvent("later"))
 			p.never("no gossip of the fetched event", isEvent("missed"))
+		}},
+	{"21", "keys-select-events", extension, inLargeEvents,
+		"The reply to a fetch with Keys has exactly the stored events that these keys name.", func(t *trial) {
+			a, p := t.clusterWithEvents()
+			events, _ := p.fetch(a, download{sums(2, contentHash(storedEvents[1]), 3, 0)})
+			t.equal("events", namesOf(events), []string{"b"})
+		}},
+	{"21", "offered-event-is-fetched-and-offered", extension, inLargeEvents,
+		"The agent fetches an offered event by its key, and then gossips an offer of its own.", func(t *trial) {
+			a, p := t.cluster()
+			hash := contentHash(largeEvent)
+			p.mu.Lock()
+			p.answer = func(r streamRequest) []byte {
+				var h userHeader
+				n, _ := decode(r.body, &h)
+				if r.kind != typeUser || h.UserMsgLen == 0 || r.body[n] != serfFetch {
+					return p.usualAnswer(r)
+				}
+				var reply fetch
+				if bytes.Equal(decodeAs[download](r.body[n+1:]).Keys, sums(largeEvent.LTime, hash)) {
+					reply.Events = [][]byte{message(serfUserEvent, largeEvent)}
+				}
+				return message(typeAck, ack{Payload: message(serfFetch, reply)})
+			}
+			p.mu.Unlock()
+			p.send(a, user(serfJoin, offer{hash, largeEvent.LTime, 0, p.name}))
+			a.awaitStored(largeEvent.Name)
+			p.await("an offer", serfIs(serfJoin, func(o offer) bool { return o == offer{hash, largeEvent.LTime, 0, a.Node} }))
 		}},
 	{"22", "age-is-the-time-since-the-gossip", extension, inAges,
 		"In a fetch, the age of an event that came by gossip is the time since its arrival, in milliseconds plus 1.", func(t *trial) {
