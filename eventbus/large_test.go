@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 	"time"
+	"unsafe"
 
 	"serf/sim/testutil"
 	"serf/swim/msgpack"
@@ -91,4 +92,11 @@ func TestWindowOfLargeEventsEndsEarly(t *testing.T) {
 		c.Push(start, Event{Type: User, Coalesce: true, LTime: 1, Name: fmt.Sprintf("%04d", i), Payload: payload})
 	}
 	testutil.Want(t, "events with different names", len(drain(c)), windowLargeBytesMax/size)
+}
+
+func TestNameOfALargeEventDoesNotHoldTheStoredPayload(t *testing.T) {
+	u := newUser(t)
+	e, _, err := u.Merge(1, "name", make([]byte, 9000), false)
+	testutil.Require(t, err)
+	testutil.Want(t, "shares the stored text", unsafe.StringData(e.Name) == unsafe.StringData(u.log.entries[0].text), false)
 }
