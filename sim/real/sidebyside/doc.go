@@ -7,7 +7,7 @@
 // One agent of each also joins 5,000 mock members, and as root, one restarts behind a slow link.
 // -run SideBySide/large and -run SideBySide/slow-link select these. -run SideBySide/used measures
 // the memory after many clients and events, and as root, -run SideBySide/queries the traffic of
-// queries among 3 to 30 members.
+// queries among 3 to 30 members. -run SideBySide/9000-bytes measures large events.
 //
 // TestStart compares the processor time of a start. It takes seconds, and -run Start runs it alone.
 //

@@ -36,6 +36,7 @@ func TestMain(m *testing.M) { process.Suite{}.Main(m.Run) }
 // plan holds the size of the measurements.
 type plan struct {
 	agents, events, leaves, crashes int
+	largeEvents                     int // of measureLargeEvents
 	calls                           int // of measureCommand
 	mocks, tagChanges               int // of measureLarge
 	history, restarts               int // of measureSlowLink
@@ -56,7 +57,7 @@ func newPlan(agents int, idle time.Duration) plan {
 	return plan{
 		agents: agents, events: 21, leaves: leaves, crashes: min(7, spare-leaves), mocks: 5000, tagChanges: 500, history: 500, restarts: 5,
 		calls: 301, settle: 20 * time.Second, idle: idle, flood: 5 * time.Second, idleDelay: time.Minute,
-		clients: 900, usedEvents: 10800,
+		largeEvents: 3, clients: 900, usedEvents: 10800,
 		queries: 30, queryClusters: []queryCluster{{3, true}, {5, false}, {10, true}, {30, false}},
 	}
 }
@@ -104,7 +105,7 @@ func TestSideBySide(t *testing.T) {
 		p = plan{
 			agents: agentsMin, events: 1, leaves: 1, crashes: 1, mocks: 100, tagChanges: 5, history: 10, restarts: 1,
 			calls: 3, idle: time.Second, flood: 100 * time.Millisecond,
-			clients: 3, usedEvents: 3, queries: 2, queryClusters: []queryCluster{{3, true}},
+			largeEvents: 1, clients: 3, usedEvents: 3, queries: 2, queryClusters: []queryCluster{{3, true}},
 		}
 	}
 	var ours, theirs []row
@@ -115,6 +116,7 @@ func TestSideBySide(t *testing.T) {
 		})
 	}
 	compare("cluster", measure)
+	compare("9000-bytes", measureLargeEvents)
 	compare("command", measureCommand)
 	compare("rate", measureRate)
 	compare("large", measureLarge)
