@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"serf/agent/internal/diskwait"
 )
 
 // execution is one execution of a template.
@@ -79,19 +81,12 @@ func followEdits(ctx context.Context, requests <-chan os.Signal, path string, c 
 
 // readWithin abandons the read of a template that is a pipe, or is on a hung disk.
 func readWithin(ctx context.Context, path string, timeout time.Duration) (string, error) {
-	var text string
-	result := make(chan error, 1)
-	go func() {
-		var err error
-		text, err = readTemplate(path)
-		result <- err
-	}()
-	select {
-	case err := <-result:
-		return text, err
-	case <-time.After(timeout):
-		return "", fmt.Errorf("cannot read -template %q within %v", path, timeout)
-	case <-ctx.Done():
-		return "", ctx.Err()
+	errTimeout := fmt.Errorf("cannot read -template %q within %v", path, timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
+	defer cancel()
+	text, err := diskwait.Do(ctx, "template "+path, func() (string, error) { return readTemplate(path) })
+	if errors.Is(err, diskwait.ErrHung) {
+		err = fmt.Errorf("cannot read -template %q: %w", path, err)
 	}
+	return text, err
 }
