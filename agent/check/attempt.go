@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -128,10 +127,13 @@ func get(conn net.Conn, host, path string) (*http.Response, error) {
 
 // runProgram returns an error unless the program exits with 0. It leaves no process behind.
 func runProgram(ctx context.Context, program []string) error {
+	cmd, err := procgroup.Command(ctx, program)
+	if err != nil {
+		return err
+	}
 	var output firstLine
-	cmd := exec.Command(program[0], program[1:]...)
 	cmd.Stdout, cmd.Stderr = &output, &output
-	err := procgroup.Run(ctx, cmd)
+	err = procgroup.Run(ctx, cmd)
 	if err == nil {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/agent/file"
+	"serf/agent/internal/diskwait"
 	"serf/agent/internal/procgroup"
 	"serf/agent/journal"
 )
@@ -35,13 +36,21 @@ var errFlood = fmt.Errorf("the program printed more than %d bytes; print only so
 func (s Source) run(ctx context.Context, timeout time.Duration) ([]Entry, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no result after %v; the program was killed", timeout))
+	errTimeout := fmt.Errorf("no result after %v; the program was killed", timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	defer cancel()
+	cmd, err := procgroup.Command(ctx, s.program)
+	// Only a disk delays the search for so long, and no process exists that could be killed.
+	if err == errTimeout && timeout >= diskwait.Timeout {
+		err = fmt.Errorf("the program has not started after %v: %w", timeout, diskwait.ErrHung)
+	}
+	if err != nil {
+		return nil, s.redactStartError(err)
+	}
 	stdout := &output{full: func() { stop(errFlood) }}
 	stderr := &output{}
-	cmd := exec.Command(s.program[0], s.program[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, outputWait
-	err := s.runAlone(ctx, cmd)
+	err = s.runAlone(ctx, cmd)
 	if err == errStuck {
 		return nil, err
 	}

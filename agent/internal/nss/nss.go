@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"serf/agent/file"
+	"serf/agent/internal/procgroup"
 )
 
 // System uses the configuration of this host.
@@ -111,9 +112,18 @@ func withoutConditions(sources string) string {
 	}
 }
 
+// runGetent returns the output of getent for host. PATH may lead to a hung disk.
+func (r Resolver) runGetent(ctx context.Context, host string) ([]byte, error) {
+	found, err := procgroup.Command(ctx, []string{r.getent, "ahosts", "--", host})
+	if err != nil {
+		return nil, err
+	}
+	return exec.CommandContext(ctx, found.Path, found.Args[1:]...).Output()
+}
+
 // ask runs getent. It fails with a *net.DNSError if no source knows host.
 func (r Resolver) ask(ctx context.Context, host string) ([]netip.Addr, error) {
-	out, err := exec.CommandContext(ctx, r.getent, "ahosts", "--", host).Output()
+	out, err := r.runGetent(ctx, host)
 	var addrs []netip.Addr
 	// Each address has several lines, such as "10.0.0.5  STREAM db1".
 	for line := range strings.Lines(string(out)) {

@@ -114,10 +114,11 @@ func Run(ctx context.Context, cmd *exec.Cmd) error {
 		return err
 	}
 	finish := func() { output.Finish(cmp.Or(cmd.WaitDelay, restDelay), nil) }
+	program := programOf(cmd) // Start may change cmd
 	p, err := Start(ctx, cmd)
 	if err != nil {
 		finish()
-		return err
+		return explainLimit(err, program)
 	}
 	defer p.members.close()
 	killed, err := p.wait(ctx, finish)
