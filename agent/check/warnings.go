@@ -9,11 +9,12 @@ import (
 	"sync"
 
 	"serf/agent/internal/addrlist"
+	"serf/agent/internal/diskwait"
 	"serf/agent/internal/procgroup"
 )
 
 // Warnings returns the reasons why c cannot pass now on a member with these tags, or does not test
-// what was meant.
+// what was meant. It does not wait long for a hung disk, and then warns about that.
 func (c Check) Warnings(tags map[string]string) (warnings []string) {
 	if c.port(tags) == 0 {
 		warnings = append(warnings, fmt.Sprintf("check %q is paused %s", c.name, c.pauseReason(tags)))
@@ -21,7 +22,10 @@ func (c Check) Warnings(tags map[string]string) (warnings []string) {
 	mistake := c.pathMistake()
 	if c.command != "" {
 		mistake = procgroup.Mistake(c.command)
-		if err := checkCommand(procgroup.Words(c.command)); err != nil {
+		err, diskErr := diskwait.Look("check "+c.command, func() error { return checkCommand(procgroup.Words(c.command)) })
+		if diskErr != nil {
+			warnings = append(warnings, fmt.Sprintf("cannot check the program of check %q: %v", c.name, diskErr))
+		} else if err != nil {
 			warnings = append(warnings, fmt.Sprintf("check %q cannot run: %v", c.name, err))
 		}
 	}
@@ -76,6 +80,10 @@ func isInstalledProgram(path string) bool {
 	if !isInFolder && !strings.HasSuffix(path, ".sh") {
 		return false
 	}
-	_, err := exec.LookPath(path)
-	return err == nil
+	// The path is more probably a route, so a hung disk is not worth a warning.
+	isProgram, _ := diskwait.Look("route "+path, func() bool {
+		_, err := exec.LookPath(path)
+		return err == nil
+	})
+	return isProgram
 }

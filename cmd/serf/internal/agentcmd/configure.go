@@ -63,9 +63,12 @@ func (s *configSource) load() (c config.Config, warnings []string, err error) {
 	return c, warnings, err
 }
 
-// warnings returns what is questionable about c, but does not prevent a start.
-func (s *configSource) warnings(c config.Config) []string {
-	return slices.Concat(s.inputWarnings(c), s.hostWarnings(c))
+// warnings returns what is questionable about c, but does not prevent a start: input that has no
+// effect or can never work, and the rest, which mostly depends on the files of this host.
+func (s *configSource) warnings(c config.Config) (input, host []string) {
+	found := gather(func() []string { return s.inputWarnings(c) }, func() []string { return c.SecretWarnings(s.paths, s.flags) },
+		c.HandlerWarnings, c.ServiceWarnings, c.ReadOnlyFiles, c.JoinWarnings, c.AdvertiseWarnings)
+	return found[0], s.hide(slices.Concat(found[1:]...))
 }
 
 // inputWarnings returns the warnings about input that has no effect or can never work.
@@ -73,10 +76,27 @@ func (s *configSource) inputWarnings(c config.Config) []string {
 	return s.hide(slices.Concat(s.ignored, c.EnvWarnings(s.environ), c.InputWarnings()))
 }
 
-// hostWarnings returns the other warnings, which mostly depend on the files of this host.
-func (s *configSource) hostWarnings(c config.Config) []string {
-	return s.hide(slices.Concat(c.SecretWarnings(s.paths, s.flags), c.HandlerWarnings(), c.ServiceWarnings(),
-		c.ReadOnlyFiles(), c.JoinWarnings(), c.AdvertiseWarnings()))
+// headStart is how long a function of gather runs before the next one starts too.
+const headStart = 100 * time.Millisecond
+
+// gather returns the warnings of each function. Each may wait some seconds for a hung disk, and
+// these waits must not add up. Fast functions run one after another, which needs no further threads.
+func gather(functions ...func() []string) [][]string {
+	found := make([][]string, len(functions))
+	var wg sync.WaitGroup
+	for i, f := range functions {
+		done := make(chan struct{})
+		wg.Go(func() {
+			defer close(done)
+			found[i] = f()
+		})
+		select {
+		case <-done:
+		case <-time.After(headStart):
+		}
+	}
+	wg.Wait()
+	return found
 }
 
 // configure reads the configuration and connects to the service manager and to syslog.
@@ -92,11 +112,12 @@ func (a *agentProcess) configure() error {
 	for _, n := range c.Normalize() {
 		a.out.output(n)
 	}
-	a.config, a.ignored = c, a.source.inputWarnings(c)
+	a.config = c
 	a.awaitAddress(c.MissingAddress, c.AddressTimeout())
 	a.awaitAddress(func() error { return onlyLoopbackAddress(c) }, loopbackTimeout)
 	// Before the wait, these would include a warning about an address that has arrived since.
-	a.warnings = slices.Concat(warnings, a.source.hostWarnings(c))
+	input, host := a.source.warnings(c)
+	a.ignored, a.warnings = input, slices.Concat(warnings, host)
 	if a.resolved, err = c.Resolve(); err != nil {
 		return err
 	}

@@ -113,7 +113,8 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 	for _, notice := range c.Normalize() {
 		warnings = append(warnings, strings.TrimPrefix(notice, "Warning: "))
 	}
-	warnings = append(warnings, s.warnings(c)...)
+	input, host := s.warnings(c)
+	warnings = slices.Concat(warnings, input, host)
 	checked := nameErr
 	if secretErr != nil { // without keys and tokens, other checks would report false errors
 		checked = errors.Join(checked, secretErr, c.CheckFiles())
@@ -128,9 +129,17 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 	checks := errorChecks(checked)
 	for _, w := range warnings {
 		text, remedy, _ := strings.Cut(w, "; ")
+		if isAboutHungDisk(w) {
+			remedy = "check that the volume with that file responds"
+		}
 		checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Text: text, Remedy: cmp.Or(remedy, "correct the configuration; "+validateRemedy)})
 	}
 	return c, s.hideInChecks(checks)
+}
+
+// isAboutHungDisk reports whether package config has not waited for the file in a warning.
+func isAboutHungDisk(warning string) bool {
+	return strings.HasSuffix(warning, ": the disk does not respond")
 }
 
 const validateRemedy = "to check the configuration again: serf agent -validate, with the options of the agent"

@@ -45,8 +45,10 @@ func (a *agentProcess) beginReload() {
 	a.reload.result = result
 	go func() {
 		r := a.source.reload(applied)
-		for _, c := range a.tagsFileChecks() {
-			r.notes = append(r.notes, fmt.Sprintf("Warning: %s; %s", c.Text, c.Remedy))
+		if !slices.ContainsFunc(r.notes, isAboutHungDisk) { // the tags file may be on that disk
+			for _, c := range a.tagsFileChecks() {
+				r.notes = append(r.notes, fmt.Sprintf("Warning: %s; %s", c.Text, c.Remedy))
+			}
 		}
 		result <- r
 	}()
@@ -68,8 +70,9 @@ func (s *configSource) reload(applied config.Config) (r reloaded) {
 		r.notes = append(r.notes, lookupNotes(r.err)...)
 		r.err = nil
 	}
-	for _, w := range slices.Concat(r.config.InputWarnings(), r.config.HandlerWarnings(),
-		r.config.ServiceWarnings(), r.config.JoinWarnings(), networkWarnings(r.config)) {
+	c := r.config
+	for _, w := range slices.Concat(gather(c.InputWarnings, c.HandlerWarnings, c.ServiceWarnings, c.JoinWarnings,
+		func() []string { return networkWarnings(c) })...) {
 		r.notes = append(r.notes, "Warning: "+w)
 	}
 	return r

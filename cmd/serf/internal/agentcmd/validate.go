@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"os/user"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,7 +49,8 @@ func (a *agentProcess) checkConfig() error {
 	for _, n := range c.Normalize() {
 		a.out.output(n)
 	}
-	for _, w := range append(warnings, a.source.warnings(c)...) {
+	input, host := a.source.warnings(c)
+	for _, w := range slices.Concat(warnings, input, host) {
 		a.out.output("Warning: " + withGroupStep(w, os.Geteuid()))
 	}
 	if secretErr != nil { // without keys and tokens, other checks would report false errors
@@ -77,6 +79,7 @@ func (a *agentProcess) checkConfig() error {
 		// Check has skipped what needs the addresses, such as the size of the tags.
 		c = withoutAddressesInUse(c, c)
 		c.Bind, c.RPCAddr, c.HTTPAddr, c.DNSAddr = "127.0.0.1", "", "", ""
+		c.StartJoin, c.RetryJoin = nil, nil // they are checked, and their files may hang once more
 		return c.Check()
 	}
 	return err
