@@ -10,6 +10,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
+	"serf/agent/internal/diskwait"
 	"serf/eventbus"
 )
 
@@ -69,6 +70,9 @@ func (c *conclusion) seedProblem(s seed, needed bool) Check {
 		return Check{ID: "seeds", Result: Skip, Text: s.text + " is not run by this test"}
 	case s.slow && c.local.quick:
 		return Check{ID: "seeds", Result: Skip, Text: s.text + " was not tested: its lookup takes too long for a quick run"}
+	case (s.slow && strings.HasPrefix(s.text, "file:")) || errors.Is(s.err, diskwait.ErrHung):
+		return Check{ID: "seeds", Result: Warn, Remedy: "check that the volume with that file responds",
+			Text: fmt.Sprintf("%s was not tested: %v", s.text, diskwait.ErrHung)}
 	case s.slow:
 		return Check{ID: "seeds", Result: Warn, Remedy: "check that each name server in /etc/resolv.conf responds",
 			Text: fmt.Sprintf("%s was not tested: its lookup takes more than %v, which delays joins", s.text, lookUpTimeout)}

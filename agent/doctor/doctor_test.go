@@ -207,8 +207,8 @@ func TestHungCheckDoesNotProlongTheRun(t *testing.T) {
 		defer close(disk)
 		checks, _ := New(Config{Node: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"),
 			Validate: func() []Check { return <-disk }}).Start(t.Context(), Options{})
-		if c := <-checks; c.ID != "host" || c.Result != Skip {
-			t.Errorf("got %v, want a note that the host was not checked", c)
+		if c := <-checks; c.ID != "host" || c.Result != Warn {
+			t.Errorf("got %v, want a warning that the host was not checked", c)
 		}
 		for range checks {
 		}
