@@ -64,7 +64,8 @@ func TestAdviceDoesNotWaitForHungFiles(t *testing.T) {
 	}
 	a := s.Add(process.Ours, flags...)
 	a.Launch(t)
-	out, err := exec.Command(process.Ours, append([]string{"agent", "-validate", "-bind=" + a.Bind}, flags...)...).CombinedOutput()
+	validate := append([]string{"agent", "-validate", "-bind=" + a.Bind}, flags...)
+	out, err := exec.CommandContext(testutil.HangContext(t), process.Ours, validate...).CombinedOutput()
 	testutil.Require(t, err)
 	wantWarnings("-validate", string(out))
 	a.AwaitLog(t, "Log data will now stream")
@@ -106,13 +107,14 @@ func TestHungListDoesNotStopJoinsOrTheExit(t *testing.T) {
 	a.AwaitLog(t, "seeds: "+hungDisk)
 	peer.MustStart(t)
 	a.AwaitLog(t, "EventMemberJoin: "+peer.Node)
-	if status, err := a.Stop(os.Interrupt, 30*time.Second); status != 0 || err != nil { // within the lease
+	// The lease lasts longer than this timeout.
+	if status, err := a.Stop(os.Interrupt, 30*time.Second); status != 0 || err != nil {
 		t.Errorf("got the exit status %d, %v", status, err)
 	}
 }
 
-// asUserOf returns a command that runs its arguments as a user whose ID is the address of a. No other
-// test on this host has that address.
+// asUserOf returns a command that runs its arguments as a user whose ID is the address of a. No
+// other test on this host has that address.
 func asUserOf(a *process.Agent) []string {
 	ip := netip.MustParseAddrPort(a.Bind).Addr().As4()
 	id := fmt.Sprint(binary.BigEndian.Uint32(ip[:]))

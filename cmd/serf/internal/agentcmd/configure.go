@@ -66,9 +66,16 @@ func (s *configSource) load() (c config.Config, warnings []string, err error) {
 // warnings returns what is questionable about c, but does not prevent a start: input that has no
 // effect or can never work, and the rest, which mostly depends on the files of this host.
 func (s *configSource) warnings(c config.Config) (input, host []string) {
-	found := gather(func() []string { return s.inputWarnings(c) }, func() []string { return c.SecretWarnings(s.paths, s.flags) },
-		c.HandlerWarnings, c.ServiceWarnings, c.ReadOnlyFiles, c.JoinWarnings, c.AdvertiseWarnings)
-	return found[0], s.hide(slices.Concat(found[1:]...))
+	var secrets, handlers, services, files, joins, advertise []string
+	overlap(
+		func() { input = s.inputWarnings(c) },
+		func() { secrets = c.SecretWarnings(s.paths, s.flags) },
+		func() { handlers = c.HandlerWarnings() },
+		func() { services = c.ServiceWarnings() },
+		func() { joins = c.JoinWarnings() },
+		func() { files, advertise = c.ReadOnlyFiles(), c.AdvertiseWarnings() },
+	)
+	return input, s.hide(slices.Concat(secrets, handlers, services, files, joins, advertise))
 }
 
 // inputWarnings returns the warnings about input that has no effect or can never work.
@@ -76,27 +83,28 @@ func (s *configSource) inputWarnings(c config.Config) []string {
 	return s.hide(slices.Concat(s.ignored, c.EnvWarnings(s.environ), c.InputWarnings()))
 }
 
-// headStart is how long a function of gather runs before the next one starts too.
+// headStart is how long a step of overlap runs before the next one starts too.
 const headStart = 100 * time.Millisecond
 
-// gather returns the warnings of each function. Each may wait some seconds for a hung disk, and
-// these waits must not add up. Fast functions run one after another, which needs no further threads.
-func gather(functions ...func() []string) [][]string {
-	found := make([][]string, len(functions))
+// overlap runs all steps, the last one in the calling goroutine. Each may wait some seconds for a
+// hung disk, and these waits must not add up. Fast steps run one after another, because concurrent
+// ones need further threads.
+func overlap(steps ...func()) {
+	last := len(steps) - 1
 	var wg sync.WaitGroup
-	for i, f := range functions {
+	for _, step := range steps[:last] {
 		done := make(chan struct{})
 		wg.Go(func() {
 			defer close(done)
-			found[i] = f()
+			step()
 		})
 		select {
 		case <-done:
 		case <-time.After(headStart):
 		}
 	}
+	steps[last]()
 	wg.Wait()
-	return found
 }
 
 // configure reads the configuration and connects to the service manager and to syslog.

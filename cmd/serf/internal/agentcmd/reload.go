@@ -70,9 +70,14 @@ func (s *configSource) reload(applied config.Config) (r reloaded) {
 		r.notes = append(r.notes, lookupNotes(r.err)...)
 		r.err = nil
 	}
-	c := r.config
-	for _, w := range slices.Concat(gather(c.InputWarnings, c.HandlerWarnings, c.ServiceWarnings, c.JoinWarnings,
-		func() []string { return networkWarnings(c) })...) {
+	var input, handlers, services, joins []string
+	overlap(
+		func() { input = r.config.InputWarnings() },
+		func() { handlers = r.config.HandlerWarnings() },
+		func() { services = r.config.ServiceWarnings() },
+		func() { joins = r.config.JoinWarnings() },
+	)
+	for _, w := range slices.Concat(input, handlers, services, joins, networkWarnings(r.config)) {
 		r.notes = append(r.notes, "Warning: "+w)
 	}
 	return r

@@ -93,7 +93,8 @@ func roomInCgroups(root fs.FS) int {
 		}
 		mount := path.Join("sys/fs/cgroup", controllers)
 		for dir := path.Join(mount, path.Clean("/"+group)); len(dir) >= len(mount); dir = path.Dir(dir) {
-			if limit := numberAfter(textOf(root, dir+"/pids.max"), ""); limit >= 0 { // "max" is not a number
+			// Without a limit, the file is missing or has the word "max".
+			if limit := numberAfter(textOf(root, dir+"/pids.max"), ""); limit >= 0 {
 				room = min(room, limit-numberAfter(textOf(root, dir+"/pids.current"), ""))
 			}
 		}
