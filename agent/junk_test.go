@@ -14,7 +14,7 @@ import (
 
 func TestJunkOfANonMemberDoesNotHideAnIsolation(t *testing.T) {
 	for _, kind := range []string{"packets", "streams"} {
-		synctest.Test(t, func(t *testing.T) {
+		test := func(t *testing.T) {
 			const nonMember = 9
 			w := agenttest.Cluster(t, 6)
 			a, sender := w.Agents[0], w.Config(nonMember).Transport
@@ -34,6 +34,7 @@ func TestJunkOfANonMemberDoesNotHideAnIsolation(t *testing.T) {
 				w.Pass(time.Second)
 			}
 			checkQuality(t, "with junk in "+kind, a, agent.ViewIsolated)
-		})
+		}
+		t.Run(kind, func(t *testing.T) { synctest.Test(t, test) })
 	}
 }

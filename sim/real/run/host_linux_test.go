@@ -152,6 +152,11 @@ func TestAgentOutlivesTheLimitOfProcesses(t *testing.T) {
 	}
 	a := s.startLimited(48, 0, flags...)
 	s.awaitCheck(a, "app", "up")
+	// Whether an agent without spare threads exits below is a matter of chance.
+	const threadsMin = 12
+	if tasks, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", a.PID())); len(tasks) < threadsMin {
+		t.Fatalf("the agent has only %d threads", len(tasks))
+	}
 	setLimit := func(n int) {
 		command := append(asUserOf(a), "prlimit", fmt.Sprint("--pid=", a.PID()), fmt.Sprintf("--nproc=%d:", n))
 		s.tool(command[0], command[1:]...)
