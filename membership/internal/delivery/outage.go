@@ -54,7 +54,7 @@ func (p *Pipeline) AppendHandover(now time.Time, dst []byte) (_ []byte, end uint
 // OnHandedOver notes that a peer has accepted the result of AppendHandover.
 func (p *Pipeline) OnHandedOver(end uint64) {
 	p.outage.handed = end
-	p.unconfirmed.removeBefore(end)
+	p.confirmHandover(end)
 	if p.outage.count == 0 || end <= p.outage.latest {
 		return
 	}

@@ -248,8 +248,9 @@ func (l *Leaver) beginLeavePropagation(now time.Time) {
 
 // Stop aborts the leave, and reports the events that are lost with this member.
 func (l *Leaver) Stop() {
-	// A burst that waits for a fetch was never sent, so a stop without a leave reports it, too.
-	if l.InProgress() || l.events.HasUnfetched() {
+	// A burst that waits for a fetch was never sent, and neither was a large event that no peer has
+	// downloaded. So a stop without a leave reports them, too.
+	if l.InProgress() || l.events.HasUnfetched() || l.events.HasUnconfirmed() {
 		l.reportLostEvents()
 	}
 	if l.InProgress() {
