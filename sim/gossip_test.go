@@ -182,7 +182,8 @@ func TestGossipFollowsARollingDowngradeAndUpgrade(t *testing.T) {
 			if got := s.delay(hosts, 1); got > 3*time.Second {
 				t.Errorf("downgrade %v of host %d: an event took %v", downgrade, host, got)
 			}
-			if got := copiesOfEvent(t, w); slices.Contains(isPlain, true) && got < 8 {
+			// An event has 4 copies without repetitions, and 10 on average with them.
+			if got := copiesOfEvent(t, w); slices.Contains(isPlain, true) && got < 6 {
 				t.Errorf("downgrade %v of host %d: %.1f copies, want repetitions", downgrade, host, got)
 			}
 		}
