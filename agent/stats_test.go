@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
@@ -76,4 +77,27 @@ func TestMalformedTagsAreLoggedAndCounted(t *testing.T) {
 			t.Errorf("%d log lines name the member, want 1", n)
 		}
 	})
+}
+
+func TestOnlyRecentForgottenEventsCauseAWarning(t *testing.T) {
+	for age, warns := range map[time.Duration]bool{59 * time.Minute: true, 61 * time.Minute: false} {
+		withWorld(t, func(t *testing.T, w *world) {
+			a, outsider := w.cluster(2)[0], w.endpoint(9)
+			w.pass(15 * time.Second)
+			send := func(first, last uint64) {
+				for ltime := first; ltime <= last; ltime++ {
+					m := eventbus.UserMessage{LTime: ltime, Name: []byte("e"), Payload: make([]byte, 9000)}
+					w.packet(outsider, 1, eventbus.AppendUser([]byte{byte(swim.TypeUser)}, &m))
+					w.pass(time.Millisecond)
+				}
+			}
+			send(1, 200)
+			w.pass(age)
+			send(201, 1250)
+			w.pass(2 * limitLogInterval)
+			testutil.Want(t, "events are counted", a.Stats()["trouble"]["events_forgotten"] != "", true)
+			testutil.Want(t, fmt.Sprint("log warns after ", age), countLines(a.log, "events_forgotten") > 0, warns)
+			testutil.Want(t, fmt.Sprint("doctor warns after ", age), len(a.ReachedLimits().Names) > 0, warns)
+		})
+	}
 }
