@@ -64,7 +64,7 @@ type Counters struct {
 	EventUnheard     uint64 // local user events that were sent while the member was alone
 	EventUnordered   uint64 // user events delivered early because the reorder buffer was full
 	EventRefused     uint64 // local user events rejected because too many were waiting
-	EventLost        uint64 // accepted local user events dropped when this member stopped
+	EventLost        uint64 // accepted local user events that may have reached no other member
 	EventsReplaced   uint64 // user events dropped because a later one with their name was delivered
 	EventsFetched    uint64 // new user events in replies to fetches
 	Fetches          uint64 // requests for missed user events

@@ -46,7 +46,7 @@ func (p *Pipeline) AppendHandover(now time.Time, dst []byte) (_ []byte, end uint
 		from = max(p.outage.first, p.outage.handed)
 	}
 	if p.HasUnconfirmed() {
-		from = min(from, p.unconfirmed[0].LTime)
+		from = min(from, p.unconfirmed.keys[0].LTime)
 	}
 	return p.userAt(now).AppendReplayFrom(dst, from)
 }

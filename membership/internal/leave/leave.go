@@ -250,7 +250,7 @@ func (l *Leaver) beginLeavePropagation(now time.Time) {
 func (l *Leaver) Stop() {
 	// A burst that waits for a fetch was never sent, and neither was a large event that no peer has
 	// downloaded. So a stop without a leave reports them, too.
-	if l.InProgress() || l.events.HasUnfetched() || l.events.HasUnconfirmed() {
+	if l.InProgress() || l.events.HasUnfetched() || l.events.HasUnconfirmed() || l.events.HasAbandoned() {
 		l.reportLostEvents()
 	}
 	if l.InProgress() {

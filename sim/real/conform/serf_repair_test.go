@@ -316,6 +316,15 @@ var repairChecks = []check{
 			a.awaitStored(largeEvent.Name)
 			p.await("an offer", serfIs(serfJoin, func(o offer) bool { return o == offer{hash, largeEvent.LTime, 0, a.Node} }))
 		}},
+	{"21", "uploaded-event-is-confirmed-and-offered", extension, inLargeEvents,
+		"The agent stores the event of an upload, names it in its reply, and gossips an offer.", func(t *trial) {
+			a, p := t.cluster()
+			hash := contentHash(largeEvent)
+			_, reply := p.fetch(a, fetch{Events: [][]byte{message(serfUserEvent, largeEvent)}})
+			t.equal("AfterLTime and AfterHash", []uint64{reply.AfterLTime, reply.AfterHash}, []uint64{largeEvent.LTime, hash})
+			a.awaitStored(largeEvent.Name)
+			p.await("an offer", serfIs(serfJoin, func(o offer) bool { return o == offer{hash, largeEvent.LTime, 0, a.Node} }))
+		}},
 	{"22", "age-is-the-time-since-the-gossip", extension, inAges,
 		"In a fetch, the age of an event that came by gossip is the time since its arrival, in milliseconds plus 1.", func(t *trial) {
 			start := time.Now()
