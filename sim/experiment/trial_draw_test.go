@@ -69,6 +69,20 @@ func TestTrialsDownloadLargeEvents(t *testing.T) {
 	t.Error("no large events in 50 trials")
 }
 
+func TestTrialsHaveLargeEventsOnSlowLinks(t *testing.T) {
+	for seed := range uint64(200) {
+		trial := DrawTrial(seed, 4)
+		if !trial.hardships.large || trial.hardships.history == 0 {
+			continue
+		}
+		if out, err := trial.Run(); err != nil || out.Violation != nil {
+			t.Errorf("%v: violation %v, error %v", &trial, out.Violation, err)
+		}
+		return
+	}
+	t.Error("no large events on a slow link in 200 trials")
+}
+
 func TestBlocksInTrialsAreShort(t *testing.T) {
 	blocks := 0
 	for seed := range uint64(60) {

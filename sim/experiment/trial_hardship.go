@@ -53,9 +53,8 @@ const (
 func drawHardships(seed uint64, hosts int, faults []sim.Fault) hardships {
 	rng := rand.New(rand.NewPCG(seed, randomStream("hardship")))
 	h := hardships{stepping: rng.IntN(4) == 0, equal: rng.IntN(8) == 0}
+	h.large = rand.New(rand.NewPCG(seed, randomStream("large"))).IntN(5) == 0
 	if rng.IntN(8) > 0 || hosts > hostsSmallMax {
-		// The manual makes no promise for large events on a slow link.
-		h.large = rand.New(rand.NewPCG(seed, randomStream("large"))).IntN(5) == 0
 		return h
 	}
 	h.history = historyEventsMin + rng.IntN(historyEventsMax-historyEventsMin)
