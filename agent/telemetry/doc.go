@@ -18,9 +18,10 @@
 //
 // # Sinks
 //
-// Counters are sent twice a second, gauges and samples at the end of an interval. Each sink has a
-// bounded queue and a goroutine, which reconnects after an error with a backoff of 1 s to a minute.
-// If a queue is full, its oldest lines are dropped and counted in agent.telemetry.dropped.
+// Counters and the values of [agent.Agent.TakeSamples] are sent twice a second. Gauges and other
+// samples of a Collector are sent at the end of an interval. Each sink has a bounded queue and a
+// goroutine, which reconnects after an error with a backoff of 1 s to a minute. If a queue is full,
+// its oldest lines are dropped and counted in agent.telemetry.dropped.
 //
 // # Names
 //

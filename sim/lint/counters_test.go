@@ -41,7 +41,7 @@ var countersForTests = map[string]string{
 		StateEventFailed # shown as lamport_times_refused, events_same_time_dropped or messages_too_large`,
 	"membership/coordinate.Stats": "Updates PayloadEmpty",
 	"swim.Stats": `
-		PingsAnswered Probes ProbesMoved ProbeNacks ProbeStreams RepliesReturned Served ServedAcks
+		PingsAnswered ProbesMoved ProbeNacks ProbeStreams RepliesReturned Served ServedAcks
 		ServedNacks AliveHeld SuspectConfirmed DeparturesDoubted DeparturesDenied SuspectsAsked
 		SuspectsRefused ClaimsVerified ClaimsConfirmed SuspicionsPutOff Reaped GossipRounds
 		GossipPackets UserReceived UserSent PushPullsSkipped StreamTests StreamsServed Stalls Absences

@@ -27,6 +27,14 @@ func (m *metrics) print(w io.Writer) {
 	}()
 }
 
+// startSamples makes the member measure times and sizes if there is a sink. The first reading of
+// the metrics would do that too late for the first join.
+func (a *agentProcess) startSamples() {
+	if a.config.StatsdAddr != "" || a.config.StatsiteAddr != "" {
+		a.agent.TakeSamples(func(string, float64, int) {})
+	}
+}
+
 func (a *agentProcess) startMetrics() {
 	a.metrics.Telemetry = telemetry.Start(telemetry.Config{
 		Read:         a.readMetrics,
