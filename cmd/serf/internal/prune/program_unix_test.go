@@ -3,7 +3,6 @@
 package prune
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"os"
@@ -35,10 +34,15 @@ func TestOnlyCompleteOutputIsReturned(t *testing.T) {
 		"no interpreter":     {text: "echo a", failure: "begin a script with a line such as #!/bin/sh"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var stderr bytes.Buffer
-			stdout, err := RunProgram(t.Context(), writeProgram(t, tt.text), testutil.HangTimeout, &stderr)
+			// A pipe would be read for only exitDelay after the exit, which a busy machine can miss.
+			stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+			testutil.Require(t, err)
+			defer stderr.Close()
+			stdout, err := RunProgram(t.Context(), writeProgram(t, tt.text), testutil.HangTimeout, stderr)
 			testutil.Want(t, "output", string(stdout), tt.stdout)
-			testutil.Want(t, "standard error", stderr.String(), tt.stderr)
+			printed, readErr := os.ReadFile(stderr.Name())
+			testutil.Require(t, readErr)
+			testutil.Want(t, "standard error", string(printed), tt.stderr)
 			if (err != nil) != (tt.failure != "") || (err != nil && !strings.Contains(err.Error(), tt.failure)) {
 				t.Errorf("got the error %v, want %q", err, tt.failure)
 			}
