@@ -4,8 +4,10 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -100,6 +102,80 @@ func TestPruneFailsWithTheCause(t *testing.T) {
 		out, _, status := runOn(fakeAgent(t, rpc.ServerConfig{RatedView: tt.view}), false, "prune", writeLister(t, tt.script))
 		if status != exitFailure || !strings.Contains(out, tt.want) {
 			t.Errorf("exit status %d, printed %q, want %q", status, out, tt.want)
+		}
+	}
+}
+
+func TestPruneReachesAHostThatWasOff(t *testing.T) {
+	t.Parallel()
+	home, lister := t.TempDir(), writeLister(t, "echo lb1 ci1 stopped")
+	startEncrypted := func(name string, args ...string) (*runningCommand, []string) {
+		a := startAgent(program{}, name, append(args, "-encrypt="+strings.Repeat("A", 22)+"==")...)
+		t.Cleanup(func() {
+			a.stop()
+			<-a.exited
+		})
+		return a, a.awaitOutput(t, banner)
+	}
+	_, lb1 := startEncrypted("lb1")
+	client, err := rpc.Dial(t.Context(), rpc.Options{Addr: lb1[2], Timeout: testTimeout})
+	testutil.Require(t, err)
+	defer client.Close()
+	var pruned strings.Builder
+	// cronJob reports whether the job has sent a query, which each agent would log.
+	cronJob := func() (hasAsked bool) {
+		before, err := client.Stats(t.Context())
+		testutil.Require(t, err)
+		p := &program{stdout: &pruned, stderr: io.Discard, shortWaits: testTimeout,
+			getenv: func(name string) string { return map[string]string{"SERF_RPC_ADDR": lb1[2], "HOME": home}[name] }}
+		p.run(t.Context(), []string{"prune", lister})
+		after, err := client.Stats(t.Context())
+		testutil.Require(t, err)
+		return after["serf"]["query_time"] != before["serf"]["query_time"]
+	}
+	awaitObstacles := func(names ...string) {
+		testutil.Eventually(t, fmt.Sprintf("%q block a rotation", names), func() bool {
+			keys, err := client.ListKeys(t.Context())
+			return err == nil && slices.Equal(keys.Failed, names)
+		})
+	}
+	testutil.Eventually(t, "the job sends no query", func() bool { return !cronJob() })
+
+	snapshot := filepath.Join(home, "snapshot")
+	testutil.WriteFile(t, snapshot, "alive: lb1 "+lb1[1]+"\nalive: web3 127.0.0.1:1\nalive: stopped 127.0.0.1:2\n")
+	startEncrypted("ci1", "-snapshot="+snapshot)
+	awaitObstacles("stopped", "web3")
+	testutil.Eventually(t, "the job sends no query again", func() bool { return !cronJob() })
+	if !strings.Contains(pruned.String(), "web3\n") {
+		t.Fatalf("printed %q, want web3", &pruned)
+	}
+	awaitObstacles("stopped")
+}
+
+func TestFailedPruneOfAMemberNamesForceLeave(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	addr := fakeAgent(t, rpc.ServerConfig{RatedView: func() agent.RatedView {
+		members := []*eventbus.Member{{Name: "db", Status: eventbus.StatusFailed}, {Name: "n1", Status: eventbus.StatusAlive}}
+		return agent.RatedView{View: &membership.View{Local: members[1], Members: members}, Quality: agent.ViewJoined}
+	}})
+	for _, tt := range []struct {
+		args, script string // script becomes the program db
+		status       int
+		hasHint      bool
+	}{
+		{"db", "", 1, true},
+		{"-tag=role=none db", "", 1, true},
+		{"no-member", "", 1, false},
+		{"db", "exit 2", 1, true},
+		{"-dry-run db", "echo backup done", 1, true},
+		{"db", "echo n1", 0, false},
+	} {
+		if tt.script != "" {
+			testutil.Require(t, os.Rename(writeLister(t, tt.script), filepath.Join(os.Getenv("PATH"), "db")))
+		}
+		out, errs, status := runOn(addr, true, strings.Fields("prune "+tt.args)...)
+		if status != tt.status || strings.Contains(errs, "serf force-leave -prune") != tt.hasHint {
+			t.Errorf("%+v: exit status %d, printed %q and %q", tt, status, out, errs)
 		}
 	}
 }
