@@ -10,6 +10,9 @@ import (
 const (
 	trusted  = "lb1 web1 web2"
 	upstream = "/etc/nginx/conf.d/upstream.conf"
+	caches   = "/etc/memcached.servers"
+	allList  = "/srv/all.conf"
+	apiList  = "/srv/api.conf"
 	// web3Requests counts the requests of visitors on web3. Checks have another path.
 	web3Requests = "grep -c 'GET /?' /var/log/nginx/access.log || true"
 )
@@ -35,6 +38,27 @@ func balanceByHand(s *site) {
 	s.await("lb1", "curl -s 'http://lb1/?[1-9]' | grep v2")
 }
 
+// addLists makes web1 and web3 caches, and web3 the only server of api. lb1 lists the caches in a
+// second file, and api in the file of nginx. web1 lists api outside /etc, in a file with only that
+// service and in one with all services.
+func addLists(s *site) {
+	const api = `upstream api { {{range service "api"}}server {{.HostPort}};{{else}}server 224.0.0.0:1;{{end}} }`
+	s.on("web1 web3", "sudo serf tags -set port_memcached=80")
+	s.on("web3", "sudo serf tags -set port_api=80")
+	for _, path := range []string{"/etc/serf/render/memcached.tmpl", "/etc/serf/render/memcached.conf"} {
+		s.put("lb1", path, s.block("recipes.md", "`"+path+"`:"))
+	}
+	s.on("lb1", `cd /etc/serf/render; echo '`+api+`' >>nginx.tmpl; sed -i 's/-out=/-check=api=tcp &/' nginx.conf
+		systemctl restart serf-render@nginx serf-render@memcached`)
+	s.on("web1", `mkdir -p /srv; cd /etc/serf/render; echo '`+api+`' >api.tmpl
+		echo ARGS=-template=$PWD/api.tmpl -check=api=tcp -out=`+apiList+` >api.conf
+		echo '{{range services}}{{.Name}}{{range service .Name}} {{.HostPort}}{{end}};{{end}}' >all.tmpl
+		echo ARGS=-template=$PWD/all.tmpl -check=http=tcp -check=api=tcp -out=`+allList+` >all.conf
+		systemctl start serf-render@api serf-render@all`)
+	s.await("lb1", "grep 10.0.0.3 "+caches+" && grep 10.0.0.5 "+caches+" && grep 'api.*10.0.0.5' "+upstream)
+	s.await("web1", "grep 10.0.0.5 "+apiList+" && grep api "+allList)
+}
+
 // recoverFromBreakIn locks web3 out. Its agent and its server keep running, and no firewall blocks
 // them.
 func recoverFromBreakIn(s *site) {
@@ -51,7 +75,7 @@ func recoverFromBreakIn(s *site) {
 		s.wants(s.on("web3", "! serf join lb1 web1 web2"), "decrypt")
 		s.lacks(s.on("web3", "serf keys -list || true; cat /var/lib/serf/keyring.json"), keys...)
 		s.lacks(s.on("lb1 web1", "sudo serf members")+s.on("web2", "serf members -rpc-auth=new-token"), "web3")
-		s.lacks(s.on("lb1", "cat "+upstream), "10.0.0.5")
+		s.lacks(s.on("lb1", "cat "+upstream+" "+caches)+s.on("web1", "cat "+apiList+" "+allList), "10.0.0.5")
 		if now := s.on("web3", web3Requests); now != requests {
 			s.t.Errorf("the requests of web3 have grown from %q to %q", requests, now)
 		}
@@ -99,10 +123,22 @@ func (s *site) lockOutAsPrinted() (key string) {
 	// The page warns that web3 gets requests until the last step.
 	s.await("lb1", "curl -s 'http://lb1/?[1-9]' | grep v2")
 	s.wants(section, "troubleshooting.md#a-listed-server-is-no-longer-a-member")
-	s.on("lb1", s.block("troubleshooting.md", "The next commands delete the file"))
+	s.forgetServersAsPrinted()
 	s.awaitListed("10.0.0.3 10.0.0.4")
 	s.await("lb1", `test "$(curl -s 'http://lb1/?[1-20]' | sort -u)" = v1 && ! pgrep -f '^nginx: worker process is shutting'`)
 	return key
+}
+
+// forgetServersAsPrinted follows "A listed server is no longer a member" for the lists of addLists.
+func (s *site) forgetServersAsPrinted() {
+	s.wants(read(s.t, "docs/troubleshooting.md"), `service "NAME" "optional"`, "remove its `-check`", "add its directory after `find /etc`")
+	s.on("lb1 web1", `sed -i 's/service "api"/& "optional"/' /etc/serf/render/*.tmpl`)
+	s.on("web1", "sed -i s/-check=api=tcp// /etc/serf/render/all.conf")
+	commands := s.block("troubleshooting.md", "The next commands delete the file")
+	s.on("lb1", commands)
+	s.on("web1", strings.Replace(commands, "find /etc", "find /etc /srv", 1))
+	s.await("lb1", `test "$(cat `+caches+`)" = 10.0.0.3:80`)
+	s.await("web1", "! grep 10.0.0.5 "+apiList+" "+allList)
 }
 
 // awaitListed waits until the file of nginx on lb1 has exactly these addresses.
