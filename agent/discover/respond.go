@@ -97,7 +97,7 @@ func (d *Discovery) respond(c *net.UDPConn, f family) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			d.log.PrintfLimited("mdns read", journal.Debug, component, "reading a question: %v", err)
+			d.log.PrintfLimited("mdns read", journal.Warn, component, "Failed to read a query: %v", err)
 			d.pause(readRetryDelay)
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -223,7 +224,12 @@ func (s *Server) servePackets(conn *packetConn) {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil { // of an earlier response, on some systems
+		if err != nil {
+			// On Windows, a request that is too large fails the read, and must not delay others.
+			if runtime.GOOS != "windows" {
+				s.cfg.Log.PrintfLimited("dns read", journal.Err, component, "Failed to read a request: %v", err)
+				time.Sleep(retryDelay)
+			}
 			continue
 		}
 		s.queries.Add(1)
@@ -258,7 +264,8 @@ func (s *Server) serveConns() {
 			return
 		}
 		if err != nil {
-			time.Sleep(acceptRetryDelay)
+			s.cfg.Log.PrintfLimited("dns accept", journal.Err, component, "Failed to accept client: %v", err)
+			time.Sleep(retryDelay)
 			continue
 		}
 		slot := s.conns.Admit(conn, s.closed.Done())
@@ -276,8 +283,8 @@ func (s *Server) serveConns() {
 	}
 }
 
-// acceptRetryDelay lets other connections end when the process has no free file descriptors.
-const acceptRetryDelay = 100 * time.Millisecond
+// retryDelay is the wait after a socket has failed, as when memory or file descriptors run out.
+const retryDelay = 100 * time.Millisecond
 
 // serveConn answers the requests of one connection. Each message follows its length in two bytes.
 func (s *Server) serveConn(conn net.Conn, slot *control.Slot) {

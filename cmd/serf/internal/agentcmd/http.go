@@ -83,7 +83,11 @@ func (a *agentProcess) serveHTTP() error {
 		scheme, roles = "unix", fmt.Sprintf("owner=%v, %s", anonymous.Socket, roles)
 	}
 	a.log.Printf(journal.Info, "agent.http", "Listening on %s://%v (without a token: %s)", scheme, a.web.addr, roles)
-	a.wg.Go(func() { _ = server.Serve(listener, settings) })
+	a.wg.Go(func() {
+		if err := server.Serve(listener, settings); err != nil {
+			a.log.Printf(journal.Err, "agent.http", "Stopped listening until the agent restarts: %v", err)
+		}
+	})
 	return nil
 }
 
