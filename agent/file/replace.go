@@ -76,6 +76,10 @@ func Create(path string, content []byte) error {
 		return err
 	}
 	err = writeSynced(path, os.O_EXCL, content)
+	if err == nil {
+		// After a loss of power, an agent could otherwise lack the keyring file that it needs.
+		err = SyncDir(filepath.Dir(path))
+	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		_ = os.Remove(path)
 	}
