@@ -207,14 +207,19 @@ func describeTiming(s diag.Settings) string {
 // clockOffsetMax is more than clocks differ if they follow a time server.
 const clockOffsetMax = 10 * time.Second
 
-// clocks reports members whose clocks differ from that of this host.
+// clocks reports members whose clocks differ from that of this host, with one text for each offset.
 func (c *conclusion) clocks() {
-	off := c.where(func(p *peer) bool { return p.clockOffset.Abs() > clockOffsetMax })
-	if len(off) > 0 {
+	byOffset := make(map[time.Duration][]*peer)
+	for _, p := range c.where(func(p *peer) bool { return p.clockOffset.Abs() > clockOffsetMax }) {
+		offset := p.clockOffset.Abs().Round(time.Second)
+		byOffset[offset] = append(byOffset[offset], p)
+	}
+	for _, offset := range slices.Sorted(maps.Keys(byOffset)) {
+		off := byOffset[offset]
 		c.addFor(off, Check{ID: "clock", Result: Warn, Remedy: "find the hosts whose date is wrong: date -u; " + seeClock,
 			Text: fmt.Sprintf("%s: the clock differs from that of this host by %v; "+
 				"a host that is behind can run old events after its start, and logs and certificates are affected",
-				listMembers(off), off[0].clockOffset.Abs().Round(time.Second))})
+				listMembers(off), offset)})
 	}
 }
 
