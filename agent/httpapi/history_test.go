@@ -71,7 +71,7 @@ func TestStreamResumesWhereItWasInterrupted(t *testing.T) {
 func TestHistoryIsBoundedAndReportsGaps(t *testing.T) {
 	h := newHistory(newFake(web1), nil)
 	for range historyMax + 10 {
-		h.add("user", "e", make([]byte, 100))
+		h.add(record{kind: "user", name: "e", text: make([]byte, 100)})
 	}
 	if list, _, complete := h.after(10); !complete || len(list) != historyMax {
 		t.Errorf("got %d records, complete %v, want %d", len(list), complete, historyMax)
@@ -79,7 +79,7 @@ func TestHistoryIsBoundedAndReportsGaps(t *testing.T) {
 	if _, _, complete := h.after(9); complete {
 		t.Error("a record is missing, but the list is reported as complete")
 	}
-	h.add("user", "large", make([]byte, historyBytesMax))
+	h.add(record{kind: "user", name: "large", text: make([]byte, historyBytesMax)})
 	if len(h.records) != 1 || h.bytes != historyBytesMax {
 		t.Errorf("got %d records with %d bytes, want only the last one", len(h.records), h.bytes)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -41,7 +42,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
 	}
 	s.history.compare()
 	var position uint64 // of the last event that the client knows
-	list := [][]byte{}
+	var list []record
 	if after := query.Get("after"); after != "" {
 		n, known := s.history.parseIndex(after)
 		if !known {
@@ -77,30 +78,39 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
 		case <-more:
 		}
 	}
-	return s.sendTexts(w, r, `{"events":`, `,"index":"`+s.history.index(position)+`"}`, list)
+	tail := `,"index":"` + s.history.index(position) + `"}`
+	return s.sendList(w, r, `{"events":`, tail, len(list), func(out io.Writer, i int) {
+		_, _ = out.Write(list[i].json())
+	})
 }
 
-// selectEvents returns the first matching records, and the position after them.
-func selectEvents(records []record, match filter, limit int, position uint64) ([][]byte, uint64) {
-	list := [][]byte{}
+// selectEvents returns a copy of the first matching records, and the position after them. It stops
+// at limit records or at batchBytesMax.
+func selectEvents(records []record, match filter, limit int, position uint64) ([]record, uint64) {
+	var list []record
+	bytes := 0
 	for _, record := range records {
 		if len(list) == limit {
 			break
 		}
-		position = record.number
 		if match.match(record) {
-			list = append(list, record.text)
+			bytes += record.size()
+			if bytes > batchBytesMax && len(list) > 0 {
+				break
+			}
+			list = append(list, record)
 		}
+		position = record.number
 	}
 	return list, position
 }
 
 // latestEvents returns the last matching records, oldest first, and the position after them.
-func (s *Server) latestEvents(match filter, limit int) ([][]byte, uint64) {
+func (s *Server) latestEvents(match filter, limit int) ([]record, uint64) {
 	records, last := s.history.all()
-	records = slices.DeleteFunc(records, func(r record) bool { return !match.match(r) })
-	records = records[max(0, len(records)-limit):]
-	list, _ := selectEvents(records, filter{}, limit, last)
+	slices.Reverse(records)
+	list, _ := selectEvents(records, match, limit, last)
+	slices.Reverse(list)
 	return list, last
 }
 
@@ -134,6 +144,13 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+// noWait is a closed channel.
+var noWait = func() <-chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
+
 // follow sends the records after position until the client disconnects or the agent stops.
 func (s *Server) follow(r *http.Request, out *eventWriter, match filter, position uint64) {
 	status, idle := time.NewTicker(statusInterval), time.NewTicker(keepAlive)
@@ -153,11 +170,13 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 			out.position(s.history.index(position))
 			continue
 		}
-		for _, record := range records {
-			position = record.number
-			if match.match(record) {
-				out.message(s.history.index(record.number), record.text)
-			}
+		last := position + uint64(len(records))
+		records, position = selectEvents(records, match, len(records), position)
+		if position < last {
+			more = noWait
+		}
+		for i := 0; i < len(records) && out.err == nil; i++ {
+			out.message(s.history.index(records[i].number), records[i].json())
 		}
 		if now := s.history.rated(); now.State != shown.State || now.Quality != shown.Quality {
 			shown = now
@@ -261,7 +280,7 @@ func (e *eventWriter) message(id string, text []byte) {
 	}
 	e.raw("data: ")
 	if e.err == nil {
-		_, e.err = e.w.Write(text) // all clients share it
+		_, e.err = e.w.Write(text) // without a copy
 	}
 	e.raw("\n\n")
 }

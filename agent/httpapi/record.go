@@ -1,0 +1,147 @@
+package httpapi
+
+import (
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"serf/eventbus"
+)
+
+const (
+	// smallBytesMax is more than the name and payload of a user event that fits into a packet.
+	smallBytesMax = 1400
+	// userEventBytes is the memory of a userEvent without its payload.
+	userEventBytes = 64
+)
+
+// record is one event in the history.
+type record struct {
+	number  uint64
+	kind    string   // one of recordKinds
+	name    string   // of a user event, query or run
+	members []string // of the other kinds
+	text    []byte   // JSON; nil if event is set
+	event   *userEvent
+}
+
+// userEvent is a user event that is encoded only when it is sent. JSON makes a payload up to six
+// times as long, so the history would otherwise hold only a sixth of such events.
+type userEvent struct {
+	at       time.Time
+	ltime    uint64
+	payload  []byte // shared with the agent's other subscribers
+	coalesce bool
+}
+
+// eventRecord returns the record of a user event, query or run that has arrived at the given time.
+func eventRecord(e eventbus.Event, at time.Time) record {
+	// The name of a small event shares its memory with a second copy of the payload.
+	r := record{kind: e.Type.String(), name: strings.Clone(e.Name)}
+	if e.Type == eventbus.User {
+		r.event = &userEvent{at, e.LTime, e.Payload, e.Coalesce}
+	}
+	if r.isLarge() {
+		return r
+	}
+	// All clients share a text, which saves processor time. A short one costs the history no room.
+	if text := eventJSON(e, at); r.event == nil || len(text) <= historyBytesMax/historyMax {
+		r.text, r.event = text, nil
+	}
+	return r
+}
+
+// isLarge reports whether r is a user event that does not fit into a packet.
+func (r record) isLarge() bool {
+	return r.event != nil && len(r.name)+len(r.event.payload) > smallBytesMax
+}
+
+// size returns how many bytes r counts towards the limits of the history.
+func (r record) size() int {
+	if r.event == nil {
+		return len(r.text)
+	}
+	return userEventBytes + len(r.name) + len(r.event.payload)
+}
+
+// json returns r as clients receive it. The caller must not change the result.
+func (r record) json() []byte {
+	e := r.event
+	if e == nil {
+		return r.text
+	}
+	return eventJSON(eventbus.Event{
+		Type: eventbus.User, Name: r.name, LTime: e.ltime, Payload: e.payload, Coalesce: e.coalesce,
+	}, e.at)
+}
+
+// payloadJSON is a payload as text, or in base64 if it is not UTF-8.
+type payloadJSON struct {
+	Payload *string `json:"payload,omitempty"`
+	Base64  []byte  `json:"payload_base64,omitempty"`
+}
+
+func payloadOf(b []byte) payloadJSON {
+	if text := string(b); utf8.ValidString(text) {
+		return payloadJSON{Payload: &text}
+	}
+	return payloadJSON{Base64: b}
+}
+
+func eventJSON(e eventbus.Event, at time.Time) []byte {
+	type query struct {
+		ID       uint32    `json:"id"`
+		From     string    `json:"from,omitempty"`
+		Deadline time.Time `json:"deadline,omitzero"`
+	}
+	v := struct {
+		Event    string    `json:"event"`
+		Time     time.Time `json:"time"`
+		Name     string    `json:"name"`
+		LTime    *uint64   `json:"ltime,omitempty"`
+		Run      string    `json:"run,omitempty"`
+		Coalesce *bool     `json:"coalesce,omitempty"`
+		*query
+		payloadJSON
+	}{Event: e.Type.String(), Time: at.UTC(), Name: validUTF8(e.Name), LTime: &e.LTime, payloadJSON: payloadOf(e.Payload)}
+	switch e.Type {
+	case eventbus.User:
+		v.Coalesce = &e.Coalesce
+	case eventbus.RunSent:
+		v.Run, v.LTime, v.payloadJSON = string(e.Payload), nil, payloadJSON{}
+	default:
+		v.query = &query{e.ID, validUTF8(e.From), e.Deadline.UTC()}
+	}
+	return encode(v)
+}
+
+func membersRecord(kind string, members []eventMember, now time.Time) record {
+	r := record{kind: kind, members: make([]string, len(members))}
+	for i, m := range members {
+		r.members[i] = m.Name
+	}
+	r.text = encode(struct {
+		Event   string        `json:"event"`
+		Time    time.Time     `json:"time"`
+		Members []eventMember `json:"members"`
+	}{kind, now.UTC(), members})
+	return r
+}
+
+type eventMember struct {
+	memberCore
+	Previous *previousJSON `json:"previous,omitempty"`
+	Failure  *failureJSON  `json:"last_failure,omitempty"`
+}
+
+func newEventMember(m *eventbus.Member) eventMember { return eventMember{memberCore: coreOf(m)} }
+
+// change returns the member of e in an event. before is nil for a new member.
+func (e *entry) change(kind string, before *eventbus.Member) eventMember {
+	m := newEventMember(e.member)
+	m.Previous = previousOf(before, e.member)
+	if kind == "member-failed" {
+		m.Failure = e.failure
+	}
+	return m
+}
