@@ -21,6 +21,7 @@ type Reader struct {
 	head   int
 	len    int
 	lost   uint64 // since the newest entry
+	newest Line   // the last of the lost lines
 	closed bool
 	ready  chan struct{} // holds one token when the reader may find something new
 	over   chan struct{} // closed by Close
@@ -33,8 +34,8 @@ type entry struct {
 }
 
 // Subscribe returns a Reader for lines at or above level, whether or not the journal is held. Up to
-// capacity new lines, at least one, are buffered; further ones are dropped. The caller must close
-// it.
+// capacity new lines, at least one, are buffered; further ones are dropped, except the last line
+// of the journal. The caller must close the Reader.
 func (j *Journal) Subscribe(level Level, capacity int) *Reader {
 	r := &Reader{
 		journal: j, level: level,
@@ -80,11 +81,12 @@ func (r *Reader) put(l Line) {
 	defer r.mu.Unlock()
 	if r.len == len(r.ring) {
 		r.lost++
+		r.newest = l
 		return
 	}
 	r.ring[(r.head+r.len)%len(r.ring)] = entry{line: l, lost: r.lost}
 	r.len++
-	r.lost = 0
+	r.lost, r.newest = 0, Line{}
 	select {
 	case r.ready <- struct{}{}:
 	default:
@@ -95,8 +97,14 @@ func (r *Reader) put(l Line) {
 func (r *Reader) take() (l Line, lost uint64, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.len == 0 || r.closed {
+	if r.closed || (r.len == 0 && r.lost == 0) {
 		return Line{}, 0, false
+	}
+	if r.len == 0 {
+		// Only a line can report a loss, and after a burst the next one may be days away.
+		l, lost = r.newest, r.lost-1
+		r.lost, r.newest = 0, Line{}
+		return l, lost, true
 	}
 	e := r.ring[r.head]
 	r.ring[r.head] = entry{}

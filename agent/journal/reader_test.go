@@ -69,6 +69,25 @@ func TestSlowReaderReceivesNumberOfDroppedLines(t *testing.T) {
 	}
 }
 
+func TestLossAtTheEndOfABurstIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := New(Options{})
+		r := j.Subscribe(Info, 1)
+		defer r.Close()
+		for i := range 10 {
+			j.Printf(Info, "a", "%d", i)
+		}
+		nextLine(t, r)
+		if got, lost := nextLine(t, r); got != "[INFO] a: 9" || lost != 8 {
+			t.Errorf("got %q after %d lost, want the last line after 8", got, lost)
+		}
+		j.Printf(Info, "a", "later")
+		if got, lost := nextLine(t, r); got != "[INFO] a: later" || lost != 0 {
+			t.Errorf("got %q after %d lost, want the later line without a loss", got, lost)
+		}
+	})
+}
+
 func TestReaderWaitsAndEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := New(Options{})

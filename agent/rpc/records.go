@@ -22,6 +22,7 @@ type records struct {
 	mu      sync.Mutex
 	queue   []record
 	lost    uint64 // since the newest in queue
+	newest  []byte // the last of the lost records
 	ignored bool   // the caller has stopped reading
 	ready   chan struct{}
 }
@@ -47,10 +48,11 @@ func (r *records) put(body []byte) (last bool) {
 		// The caller has stopped reading, so the record is neither queued nor counted.
 	case len(r.queue) >= r.max && !last:
 		r.lost++
+		r.newest = body
 		return false
 	default:
 		r.queue = append(r.queue, record{body, r.lost})
-		r.lost = 0
+		r.lost, r.newest = 0, nil
 	}
 	select {
 	case r.ready <- struct{}{}:
@@ -63,7 +65,7 @@ func (r *records) put(body []byte) (last bool) {
 func (r *records) ignore() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.ignored, r.queue = true, nil
+	r.ignored, r.queue, r.newest = true, nil, nil
 	select {
 	case r.ready <- struct{}{}:
 	default:
@@ -95,6 +97,11 @@ func (r *records) take() (rec record, ok bool, err error) {
 	switch {
 	case r.ignored:
 		return record{}, false, ErrClosed
+	case len(r.queue) == 0 && r.lost > 0:
+		// Only a record can report a loss, and after a burst the next one may be days away.
+		rec = record{r.newest, r.lost - 1}
+		r.lost, r.newest = 0, nil
+		return rec, true, nil
 	case len(r.queue) == 0:
 		return record{}, false, nil
 	}
