@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	// recordsMax limits the unread records of a stream or monitor.
-	recordsMax = 1024
+	// recordsMax limits the unread records of a stream or monitor. After an outage, an agent sends
+	// up to 1,100 events of the largest size faster than "serf watch" prints them.
+	recordsMax = 2048
 	// answersMax limits the unread records of a query: two from each member of a large cluster.
 	answersMax = 1 << 16
 )
