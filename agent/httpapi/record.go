@@ -2,8 +2,10 @@ package httpapi
 
 import (
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
+	"weak"
 
 	"serf/eventbus"
 )
@@ -12,7 +14,7 @@ const (
 	// smallBytesMax is more than the name and payload of a user event that fits into a packet.
 	smallBytesMax = 1400
 	// userEventBytes is the memory of a userEvent without its payload.
-	userEventBytes = 64
+	userEventBytes = 80
 )
 
 // record is one event in the history.
@@ -32,6 +34,11 @@ type userEvent struct {
 	ltime    uint64
 	payload  []byte // shared with the agent's other subscribers
 	coalesce bool
+
+	mu sync.Mutex
+	// text is the JSON until the next garbage collection. Streams that keep up send an event at
+	// the same time, and would need twice the processor time if each of them encoded it.
+	text weak.Pointer[[]byte]
 }
 
 // eventRecord returns the record of a user event, query or run that has arrived at the given time.
@@ -39,12 +46,12 @@ func eventRecord(e eventbus.Event, at time.Time) record {
 	// The name of a small event shares its memory with a second copy of the payload.
 	r := record{kind: e.Type.String(), name: strings.Clone(e.Name)}
 	if e.Type == eventbus.User {
-		r.event = &userEvent{at, e.LTime, e.Payload, e.Coalesce}
+		r.event = &userEvent{at: at, ltime: e.LTime, payload: e.Payload, coalesce: e.Coalesce}
 	}
 	if r.isLarge() {
 		return r
 	}
-	// All clients share a text, which saves processor time. A short one costs the history no room.
+	// A text is kept if historyMax texts of its length fit into the history.
 	if text := eventJSON(e, at); r.event == nil || len(text) <= historyBytesMax/historyMax {
 		r.text, r.event = text, nil
 	}
@@ -70,9 +77,16 @@ func (r record) json() []byte {
 	if e == nil {
 		return r.text
 	}
-	return eventJSON(eventbus.Event{
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if text := e.text.Value(); text != nil {
+		return *text
+	}
+	text := eventJSON(eventbus.Event{
 		Type: eventbus.User, Name: r.name, LTime: e.ltime, Payload: e.payload, Coalesce: e.coalesce,
 	}, e.at)
+	e.text = weak.Make(&text)
+	return text
 }
 
 // payloadJSON is a payload as text, or in base64 if it is not UTF-8.

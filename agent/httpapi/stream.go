@@ -280,7 +280,7 @@ func (e *eventWriter) message(id string, text []byte) {
 	}
 	e.raw("data: ")
 	if e.err == nil {
-		_, e.err = e.w.Write(text) // without a copy
+		_, e.err = e.w.Write(text) // all clients share it
 	}
 	e.raw("\n\n")
 }
