@@ -138,6 +138,10 @@ func (w scalingSite) checkExistingHostsStay() {
 	web2.Host.SetCarrier(true)
 	web3.MustStart(w)
 	w.awaitStatus("alive", allServers)
+	// web3 has missed the prune, so its snapshot still has web4, which would block a rotation.
+	w.balancers[0].await(w.job, "^web4\n$")
+	w.balancers[0].await(w.job, "^$")
+	web3.await("serf info | grep lost_names | wc -l", "^0\n$")
 }
 
 // checkReleaseDelaysPruning removes a host after its install. The release must fail.
