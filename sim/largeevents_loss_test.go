@@ -113,3 +113,19 @@ func TestLeaveHandsOverABurstThatWaitsForConfirmations(t *testing.T) {
 	testutil.Require(t, l.LeaveThen(0, func(*membership.Done) { l.At(0, func() { l.Crash(0) }) }))
 	l.wantDelivered(10 * time.Second)
 }
+
+func TestLeaveSendsTheSmallEventsBehindABurst(t *testing.T) {
+	l := newLargeEvents(t, Options{Hosts: 3})
+	l.Throttle(0, 5e6)
+	l.send(0, 600, largeBytes)
+	l.send(0, 1, 10)
+	observe := l.Observe
+	l.Observe = func(host int, e *membership.Effect) {
+		if e.Kind != membership.EffectNotice { // the link is too slow for most large events
+			observe(host, e)
+		}
+	}
+	testutil.Require(t, l.LeaveThen(0, func(*membership.Done) { l.At(0, func() { l.Crash(0) }) }))
+	l.Run(20 * time.Second)
+	testutil.Want(t, "the small event has arrived", l.allHave(l.sent[0][600]), true)
+}
