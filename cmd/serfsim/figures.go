@@ -23,15 +23,15 @@ func checkFigures(path string) error {
 	if err := os.Mkdir(path, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		return err
 	}
-	return checkPage(filepath.Join(path, "chart.svg"))
+	return checkDestination(filepath.Join(path, "chart.svg"))
 }
 
 // writeFigures writes each chart as REPORT-KEY.svg and REPORT-KEY.csv.
-func writeFigures(dir string, reports []*experiment.Report) error {
+func (p *program) writeFigures(dir string, reports []*experiment.Report) error {
 	for _, c := range experiment.Charts(reports...) {
 		name := filepath.Join(dir, c.Report+"-"+c.FileKey())
 		for _, file := range [][2]string{{name + ".svg", c.SVG(c.Origin)}, {name + ".csv", c.CSV(c.Origin)}} {
-			err := replace("-figures", file[0], func(w io.Writer) error {
+			err := p.writeTo("-figures", file[0], func(w io.Writer) error {
 				_, err := io.WriteString(w, file[1])
 				return err
 			})
