@@ -39,3 +39,45 @@ func TestDetectionScenariosCountFalseFailures(t *testing.T) {
 		}
 	}
 }
+
+func TestShortRunOfFaultsHasTheResultsOfALongOne(t *testing.T) {
+	for key, options := range map[string][]string{
+		"reports_affected": {"nodes", "100", "hashicorp", "100%", "faults", "partition hosts=40% for=8s"},
+		"handler_runs":     {"faults", "kill hosts=5"},
+	} {
+		short := runWithOptions(t, faultsScenario, append(options, "for", "1s")...)
+		long := runWithOptions(t, faultsScenario, append(options, "for", "40s")...)
+		for _, key := range []string{key, "agreement"} {
+			if got, want := figureByKey(short, key).Value, figureByKey(long, key).Value; got != want || want == 0 {
+				t.Errorf("%v: %s is %v, but %v in a longer run", options, key, got, want)
+			}
+		}
+	}
+}
+
+func TestShortPartitionWaitsForItsSuspicions(t *testing.T) {
+	r := runWithOptions(t, partitionScenario, "nodes", "100", "hashicorp", "100%", "for", "8s")
+	if f := figureByKey(r, "agreement"); !(f.Value > 1) {
+		t.Errorf("agreement after %v s, although false reports follow", f.Value)
+	}
+}
+
+func TestSuspicionsAtTheEndOfAFixedTimeGetANote(t *testing.T) {
+	for _, s := range []Scenario{idleScenario, keysScenario} {
+		for duration, want := range map[string]bool{"4s": true, "20s": false} {
+			notes := runWithOptions(t, s, "for", duration, "faults", "partition hosts=40% for=4s").Notes
+			if got := strings.Contains(strings.Join(notes, " "), "still suspect"); got != want {
+				t.Errorf("%s for %s: notes %q", s.Name, duration, notes)
+			}
+		}
+	}
+}
+
+func TestHashiCorpRulesCountLeftMembersInASuspicion(t *testing.T) {
+	// With the 10 members that stay, the suspicion would last 4 s. With all 100, it lasts 8 s.
+	r := runWithOptions(t, faultsScenario, "nodes", "100", "hashicorp", "100%", "for", "12s",
+		"faults", "depart hosts=90; kill hosts=40 at=10s")
+	if f := figureByKey(r, "stopped_first_report"); !(f.Value > 8) {
+		t.Errorf("first report after %v s, want more than 8", f.Value)
+	}
+}
