@@ -53,9 +53,11 @@ func TestLargeEventsCrossAMixedCluster(t *testing.T) {
 	t.Parallel()
 	c, dir := startForLargeEvents(t, process.Ours, process.Ours, released, process.Theirs)
 	c.Agents[0].MustRun(t, "event", "ours", largePayload)
+	c.Agents[2].MustRun(t, "event", "released", largePayload)
 	c.Agents[3].MustRun(t, "event", "theirs", largePayload)
 	for _, a := range c.Agents {
 		awaitLargeEvent(t, dir, a, "ours")
+		awaitLargeEvent(t, dir, a, "released")
 		awaitLargeEvent(t, dir, a, "theirs")
 	}
 	for _, a := range c.Agents {
@@ -63,7 +65,7 @@ func TestLargeEventsCrossAMixedCluster(t *testing.T) {
 	}
 }
 
-// Neither peer downloads an offered event, so the leave must hand it over.
+// HashiCorp Serf does not download an offered event, so the leave must hand it over.
 func TestLargeEventArrivesBeforeALeaveAmongOtherPrograms(t *testing.T) {
 	t.Parallel()
 	for name, program := range map[string]string{"last release": released, "HashiCorp Serf": process.Theirs} {
