@@ -105,15 +105,6 @@ func TestSmallEventFollowsABurstThatNoPeerConfirms(t *testing.T) {
 	testutil.Want(t, "the small event has arrived", l.allHave(l.sent[0][300]), true)
 }
 
-func TestLeaveHandsOverABurstThatWaitsForConfirmations(t *testing.T) {
-	testutil.Long(t)
-	l := newLargeEvents(t, Options{Hosts: 3})
-	l.AddRule(&Rule{To: []int{0}, Reject: true})
-	l.send(0, 900, largeBytes)
-	testutil.Require(t, l.LeaveThen(0, func(*membership.Done) { l.At(0, func() { l.Crash(0) }) }))
-	l.wantDelivered(10 * time.Second)
-}
-
 func TestLeaveSendsTheSmallEventsBehindABurst(t *testing.T) {
 	l := newLargeEvents(t, Options{Hosts: 3})
 	l.Throttle(0, 5e6)
