@@ -46,6 +46,15 @@ func TestUploadContinuesWhileThePeerConfirms(t *testing.T) {
 	testutil.Want(t, "lost events", s.Env.Stats.EventLost, 0)
 }
 
+func TestUploadContinuesIfOffersOvertakeItsReply(t *testing.T) {
+	s := uploading(t, 6)
+	for range 4 {
+		s.rp.OnOffer(s.Now, "m1", s.Events.Unconfirmed(1)[0])
+	}
+	s.finish(newScene(2).replyTo(s), nil)
+	testutil.Want(t, "uploads before the next ack", s.Env.Stats.Fetches, 2)
+}
+
 // earlierReply is the reply of R15 to an upload, which it takes for a request without sums.
 const earlierReply = "\x40\x88\xa9AfterHash\x00\xaaAfterLTime\x00\xa6Events\x90\xa4From\x00" +
 	"\xa4Node\xa0\xa4Sums\xa0\xa4Time\xcf\x00\x00\x01\xa2\xd5\x00\x00\x00\xa5Width\x00"
