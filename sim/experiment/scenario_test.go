@@ -62,13 +62,23 @@ func TestShortPartitionWaitsForItsSuspicions(t *testing.T) {
 	}
 }
 
-func TestSuspicionsAtTheEndOfAFixedTimeGetANote(t *testing.T) {
-	for _, s := range []Scenario{idleScenario, keysScenario} {
-		for duration, want := range map[string]bool{"4s": true, "20s": false} {
-			notes := runWithOptions(t, s, "for", duration, "faults", "partition hosts=40% for=4s").Notes
-			if got := strings.Contains(strings.Join(notes, " "), "still suspect"); got != want {
-				t.Errorf("%s for %s: notes %q", s.Name, duration, notes)
-			}
+func TestRunThatEndsBeforeTheEffectsOfAFaultGetsANote(t *testing.T) {
+	for _, c := range []struct {
+		scenario         Scenario
+		duration, faults string
+		hasNote          bool
+	}{
+		{idleScenario, "4s", "partition hosts=40% for=3900ms", true},
+		{keysScenario, "4s", "partition hosts=40% for=4s", true},
+		{idleScenario, "100ms", "freeze for=100s", true},
+		{idleScenario, "100ms", "kill", true},
+		{partitionScenario, "100ms", "deaf for=60s", true},
+		{idleScenario, "20s", "partition hosts=40% for=4s", false},
+		{faultsScenario, "1s", "partition hosts=40% for=4s", false},
+	} {
+		notes := runWithOptions(t, c.scenario, "for", c.duration, "faults", c.faults).Notes
+		if got := strings.Contains(strings.Join(notes, " "), "may omit"); got != c.hasNote {
+			t.Errorf("%s for %s with %s: notes %q", c.scenario.Name, c.duration, c.faults, notes)
 		}
 	}
 }
