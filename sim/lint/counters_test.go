@@ -23,7 +23,7 @@ var countersForTests = map[string]string{
 		Refused      # shown as messages_too_large
 		FinishedLost # the owners take the notifications after each input`,
 	"eventbus.QueryStats": `
-		Repeated Responded RespondedByStream CompletedEarly TimedOut RelayPassedOn RelayToSelf
+		Sent Repeated Responded RespondedByStream CompletedEarly TimedOut RelayPassedOn RelayToSelf
 		Duplicate BelowMin Filtered AckUnwanted
 		AnswerLate                               # also copies of replies, after a query is complete
 		Malformed AnswerMalformed RelayMalformed # shown as messages_malformed`,
