@@ -4,14 +4,19 @@ package recipes
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // scalingSite is a site with web servers and workers that follows "Autoscaling". Its provider is
 // the file /root/hosts of each load balancer.
 type scalingSite struct {
 	*wholeSite
-	job string // of cron, with its errors on the standard output
+	job       string  // of cron, with its errors on the standard output
+	permanent []*host // otherHosts and allServers
 }
 
 // otherHosts are the hosts that exist throughout, besides web servers.
@@ -21,13 +26,14 @@ const otherHosts = "ci lb1 lb2 lb3 worker1 "
 const pastedJob = "env -i PATH=/usr/local/bin:/usr/bin:/bin timeout -v 55 prune-hosts"
 
 func testAutoscaling(s *site) {
-	w := scalingSite{s.startWholeSite(), s.cronJob(s.heading) + " 2>&1"}
+	w := scalingSite{wholeSite: s.startWholeSite(), job: s.cronJob(s.heading) + " 2>&1"}
 	for _, lb := range w.balancers {
 		s.install(s.heading, lb.host)
 		lb.write("/usr/local/bin/list-hosts", "#!/bin/sh\ncat /root/hosts\n")
 	}
 	w.balancers[0].copy("testdata/prune-hosts", "/usr/local/bin/prune-hosts")
-	w.launchWorker("worker1")
+	worker1 := w.launchWorker("worker1")
+	w.permanent = slices.Clone(s.hosts)
 	w.prune(allServers, "") // before the first release
 	w.runJob(withoutWaits(releaseJob+"2"), 0)
 	web4 := w.launch("web4")
@@ -38,14 +44,16 @@ func testAutoscaling(s *site) {
 	web4.destroy()
 
 	w.checkExistingHostsStay()
+	w.checkHostThatWasOff(worker1)
 	w.checkReleaseDelaysPruning()
 	w.checkPastedScript()
 	w.loseHosts(20)
 	w.loseWorkers()
-	w.prune(allServers, `(web[12]\d\n|worker[23]\n)*`)
+	const goneHosts = `((web0|web[12]\d|worker[23])\n)*`
+	w.prune(allServers, goneHosts)
 	w.awaitMembers(allServers)
 	w.ci.await("serf members -tag role=worker -columns=name | xargs", "^worker1\n$")
-	w.prune(allServers, `(web[012]\d?\n)*`) // as cron does, in case a web server has missed a prune
+	w.prune(allServers, goneHosts) // as cron does, in case an agent has missed a prune
 	w.ci.await("serf release -list -service=http -format=json | jq -r .servers[].member | xargs", "^"+allServers+"\n$")
 
 	w.runJob(withoutWaits(releaseJob+"3"), 0, "Released v3 on 3 of 3 servers")
@@ -138,10 +146,57 @@ func (w scalingSite) checkExistingHostsStay() {
 	web2.Host.SetCarrier(true)
 	web3.MustStart(w)
 	w.awaitStatus("alive", allServers)
-	// web3 has missed the prune, so its snapshot still has web4, which would block a rotation.
-	w.balancers[0].await(w.job, "^web4\n$")
-	w.balancers[0].await(w.job, "^$")
-	web3.await("serf info | grep lost_names | wc -l", "^0\n$")
+	w.pruneUntilForgotten("web4")
+}
+
+// checkHostThatWasOff prunes worker4 while an agent is down, whose snapshot then keeps that name.
+func (w scalingSite) checkHostThatWasOff(off *host) {
+	lb, worker4 := w.balancers[0], w.launchWorker("worker4")
+	off.await("grep -rl worker4 /var/lib/serf", "snapshot")
+	off.Kill()
+	worker4.leave()
+	worker4.destroy()
+	running := slices.DeleteFunc(slices.Clone(w.permanent), func(h *host) bool { return h == off })
+	for _, h := range running {
+		h.await("serf members -tag role=worker -status='failed|left' -columns=name | xargs", "^"+off.Node+" worker4\n$")
+	}
+	// No peer may still list worker4 or gossip its prune, or the agent would not need the job.
+	for _, h := range running {
+		h.sh("serf force-leave -prune worker4")
+	}
+	for _, h := range running {
+		h.await("serf info", `intent_queue = 0\n`)
+	}
+	lb.await(w.job, "^$") // fills the cache
+	off.MustStart(w)
+	lb.await(w.job, "^worker4\n$")
+	w.pruneUntilForgotten("worker4")
+}
+
+// pruneUntilForgotten repeats the job, as cron does, until no running agent has a pruned member in
+// a state that blocks a key rotation, or soon will.
+//
+// The job need not print the name. An agent that returns can have the member in its snapshot, can
+// learn it from a peer that was cut off, or can still receive a delayed packet with the prune.
+func (w scalingSite) pruneUntilForgotten(name string) {
+	w.Helper()
+	lb := w.balancers[0]
+	process.Await(w, process.Timeout, scriptInterval, "all agents forget "+name, func() error {
+		// The job fails while a server that has just returned does not respond.
+		job := lb.try(w.job, "")
+		if job.Status != 0 || job.Stdout == name+"\n" {
+			return fmt.Errorf("the job has exit status %d, and printed %q", job.Status, job.Stdout)
+		}
+		testutil.Want(w, "output of the job", job.Stdout, "")
+		for _, h := range w.permanent {
+			known := h.sh("serf info | sed -n /lost_names/p; serf members -status='alive|leaving|failed' -name=" + name)
+			if strings.Contains(known, name) {
+				lb.sh("rm -rf /root/.cache/serf") // instead of waiting until it expires
+				return fmt.Errorf("%s has %q", h.Node, known)
+			}
+		}
+		return nil
+	})
 }
 
 // checkReleaseDelaysPruning removes a host after its install. The release must fail.
