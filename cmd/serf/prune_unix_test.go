@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -122,16 +121,16 @@ func TestPruneReachesAHostThatWasOff(t *testing.T) {
 	testutil.Require(t, err)
 	defer client.Close()
 	var pruned strings.Builder
-	// cronJob reports whether the job has sent a query, which each agent would log.
-	cronJob := func() (hasAsked bool) {
+	// cronJob reports whether the job has succeeded without a query, which each agent would log.
+	cronJob := func() bool {
 		before, err := client.Stats(t.Context())
 		testutil.Require(t, err)
-		p := &program{stdout: &pruned, stderr: io.Discard, shortWaits: testTimeout,
+		p := &program{stdout: &pruned, stderr: t.Output(), shortWaits: testTimeout,
 			getenv: func(name string) string { return map[string]string{"SERF_RPC_ADDR": lb1[2], "HOME": home}[name] }}
-		p.run(t.Context(), []string{"prune", lister})
+		status := p.run(t.Context(), []string{"prune", lister})
 		after, err := client.Stats(t.Context())
 		testutil.Require(t, err)
-		return after["serf"]["query_time"] != before["serf"]["query_time"]
+		return status == 0 && after["serf"]["query_time"] == before["serf"]["query_time"]
 	}
 	awaitObstacles := func(names ...string) {
 		testutil.Eventually(t, fmt.Sprintf("%q block a rotation", names), func() bool {
@@ -139,13 +138,13 @@ func TestPruneReachesAHostThatWasOff(t *testing.T) {
 			return err == nil && slices.Equal(keys.Failed, names)
 		})
 	}
-	testutil.Eventually(t, "the job sends no query", func() bool { return !cronJob() })
+	testutil.Eventually(t, "the job sends no query", cronJob)
 
 	snapshot := filepath.Join(home, "snapshot")
 	testutil.WriteFile(t, snapshot, "alive: lb1 "+lb1[1]+"\nalive: web3 127.0.0.1:1\nalive: stopped 127.0.0.1:2\n")
 	startEncrypted("ci1", "-snapshot="+snapshot)
 	awaitObstacles("stopped", "web3")
-	testutil.Eventually(t, "the job sends no query again", func() bool { return !cronJob() })
+	testutil.Eventually(t, "the job sends no query again", cronJob)
 	if !strings.Contains(pruned.String(), "web3\n") {
 		t.Fatalf("printed %q, want web3", &pruned)
 	}

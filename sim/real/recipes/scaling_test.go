@@ -22,6 +22,9 @@ type scalingSite struct {
 // otherHosts are the hosts that exist throughout, besides web servers.
 const otherHosts = "ci lb1 lb2 lb3 worker1 "
 
+// pruneCache is the folder in which the job keeps its last key listing.
+const pruneCache = "/root/.cache/serf"
+
 // pastedJob runs the script that the manual had before serf prune, and that users have pasted.
 const pastedJob = "env -i PATH=/usr/local/bin:/usr/bin:/bin timeout -v 55 prune-hosts"
 
@@ -152,6 +155,9 @@ func (w scalingSite) checkExistingHostsStay() {
 // checkHostThatWasOff prunes worker4 while an agent is down, whose snapshot then keeps that name.
 func (w scalingSite) checkHostThatWasOff(off *host) {
 	lb, worker4 := w.balancers[0], w.launchWorker("worker4")
+	for _, h := range w.permanent {
+		h.await("serf members -name=worker4", "alive")
+	}
 	off.await("grep -rl worker4 /var/lib/serf", "snapshot")
 	off.Kill()
 	worker4.leave()
@@ -167,7 +173,8 @@ func (w scalingSite) checkHostThatWasOff(off *host) {
 	for _, h := range running {
 		h.await("serf info", `intent_queue = 0\n`)
 	}
-	lb.await(w.job, "^$") // fills the cache
+	// The return of the agent must invalidate a current cache.
+	lb.await("rm -rf "+pruneCache+"; "+w.job+"; ls "+pruneCache, `^prune-\w+\n$`)
 	off.MustStart(w)
 	lb.await(w.job, "^worker4\n$")
 	w.pruneUntilForgotten("worker4")
@@ -191,7 +198,7 @@ func (w scalingSite) pruneUntilForgotten(name string) {
 		for _, h := range w.permanent {
 			known := h.sh("serf info | sed -n /lost_names/p; serf members -status='alive|leaving|failed' -name=" + name)
 			if strings.Contains(known, name) {
-				lb.sh("rm -rf /root/.cache/serf") // instead of waiting until it expires
+				lb.sh("rm -rf " + pruneCache) // instead of waiting until it expires
 				return fmt.Errorf("%s has %q", h.Node, known)
 			}
 		}
