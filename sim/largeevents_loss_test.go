@@ -120,3 +120,37 @@ func TestLeaveSendsTheSmallEventsBehindABurst(t *testing.T) {
 	l.Run(20 * time.Second)
 	testutil.Want(t, "the small event has arrived", l.allHave(l.sent[0][600]), true)
 }
+
+// A small event has the Lamport time of each large one, so the receivers see no gap.
+func TestReceiversReportLargeEventsThatTheyCannotGet(t *testing.T) {
+	outside := []int{2, 3, 4}
+	for name, block := range map[string]func(*largeEvents){
+		"shared firewall": func(l *largeEvents) { l.AddRule(&Rule{From: outside, To: []int{0, 1}, Reject: true}) },
+		"no TCP":          func(l *largeEvents) { l.blockStreams(0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLargeEvents(t, Options{Hosts: 5})
+			block(l)
+			logged, observe := make(map[int]bool), l.Observe
+			l.Observe = func(host int, e *membership.Effect) {
+				observe(host, e)
+				if e.Kind == membership.EffectNotice && e.Notice.Kind == membership.NoticeEventsMissed {
+					logged[host] = true
+				}
+			}
+			for range 10 {
+				l.send(0, 1, largeBytes)
+				l.send(4, 1, 10)
+				l.Run(100 * time.Millisecond)
+			}
+			l.send(4, eventbus.ReplaySlots, 10) // no push/pull has the large events any more
+			l.Run(15 * time.Minute)
+			for _, host := range outside {
+				s, _ := l.Stats(host)
+				testutil.Want(t, "delivered events", len(l.delivered[host]), len(l.sent[4]))
+				testutil.Want(t, "events that are counted as missed", s.Events.Missed, 10)
+				testutil.Want(t, "the loss is logged", logged[host], true)
+			}
+		})
+	}
+}
