@@ -216,3 +216,8 @@ func TestHandlersRunForEventsOfAgent(t *testing.T) {
 		}
 	})
 }
+
+func TestLastTagMayBeRemovedWhileAHandlerStarts(t *testing.T) {
+	self := withTags(eventbus.Member{Tags: testutil.Tags("role=web")}, nil)
+	testutil.Want(t, "tag role", self.Tags["role"], "web")
+}
