@@ -67,6 +67,16 @@ func TestJoinFailsIfNoStateWasMerged(t *testing.T) {
 	}
 }
 
+func TestListWithoutAMergedStateHasOnlyThatFailure(t *testing.T) {
+	contact := func(context.Context, []membership.JoinTarget) Result {
+		return Result{Joined: 1, Merges: []membership.JoinFailure{{Err: io.EOF}}}
+	}
+	_, failures, _ := newJoiner(2).Join(t.Context(), []string{"dns+all"}, "", contact)
+	if len(failures) != 1 || !errors.Is(failures[0], ErrNoState) {
+		t.Errorf("got %q, want only ErrNoState", failures)
+	}
+}
+
 func TestSeedsPassOnlyAddressesWithoutAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		addrs := []string{"dns+all", host(9).String()}
