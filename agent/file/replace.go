@@ -166,10 +166,13 @@ func rewrite(f *os.File, content []byte) error {
 func SyncDir(path string) error {
 	d, err := os.Open(path)
 	if err == nil {
-		err = errors.Join(d.Sync(), d.Close())
+		err = errors.Join(syncOpenDir(d), d.Close())
 	}
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) {
 		return nil
 	}
 	return err
 }
+
+// syncOpenDir is replaced by tests, because only a loss of power shows the effect of a sync.
+var syncOpenDir = (*os.File).Sync
