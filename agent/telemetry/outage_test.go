@@ -59,3 +59,19 @@ func TestOutageOfADistantServerIsLoggedOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestLostRefusalIsNotARecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var server distantServer
+		log := journal.New(journal.Options{})
+		s := newSink("statsd", "udp", "127.0.0.1:1", log)
+		s.dial = server.dial
+		go s.run(t.Context())
+		for i := range 12 {
+			server.stopped.Store(i%3 == 0) // only these refusals arrive
+			s.put([]byte("x:1|g\n"))
+			time.Sleep(10 * time.Second) // as in an idle agent
+		}
+		testutil.Want(t, "lines", len(log.Tail()), 1)
+	})
+}
