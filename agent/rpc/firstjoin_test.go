@@ -104,3 +104,16 @@ func TestGossipDoesNotEndTheWaitForTheFirstJoin(t *testing.T) {
 		testutil.Want(t, "events", len(w.Agents[0].RecentEvents()), 3)
 	})
 }
+
+func TestForceLeaveFailsDuringTheFirstJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := agenttest.Cluster(t, 2)
+		w.Crash(1)
+		w.Pass(time.Minute)
+		_, c := boot(t, w, 2)
+		testutil.Want(t, "an early request fails", c.ForceLeave(t.Context(), "n1", false) != nil, true)
+		w.Pass(time.Second)
+		testutil.Require(t, c.ForceLeave(t.Context(), "n1", false))
+		testutil.Want(t, "status of n1", w.Agents[0].Members()[1].Status, eventbus.StatusLeft)
+	})
+}

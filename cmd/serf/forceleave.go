@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent"
 	"serf/agent/rpc"
 )
 
@@ -27,7 +28,8 @@ func (p *program) forceLeaveCommand() *cli.Command {
 	}
 }
 
-// forceLeave prints nothing after a success, like HashiCorp Serf, unless it prunes an alive member.
+// forceLeave prints nothing after a success, like HashiCorp Serf, unless it prunes an alive member,
+// or the agent has not joined.
 func (p *program) forceLeave(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return usageFailure("A node name must be specified to force leave.")
@@ -46,8 +48,13 @@ func (p *program) forceLeave(c *cli.Context) error {
 	if !known && p.interactive() {
 		missing, isLost = missingCount(c, client), slices.Contains(lostNames(c, client), node)
 	}
+	wasJoining := !known && isJoining(c, client)
 	if err := client.ForceLeave(c.Context, node, prune); err != nil {
 		return failure("Error force leaving: %v", err)
+	}
+	if wasJoining {
+		fmt.Fprintln(p.stderr, "warning: this agent has not joined, so the command may have reached "+
+			"no other member; if others are running, repeat it on one of them")
 	}
 	if prune && before.Status == "alive" {
 		// Scripts that shrink a cluster prune a member first and stop it afterwards.
@@ -63,6 +70,13 @@ func (p *program) forceLeave(c *cli.Context) error {
 	return writeJSON(p.stdout, map[string]any{
 		"node": node, "prune": prune, "known": known, "status_before": before.Status,
 	})
+}
+
+// isJoining reports whether the agent is known to wait for its first join.
+func isJoining(c *cli.Context, client *rpc.Client) bool {
+	stats, _ := client.Stats(c.Context)
+	state := stats["view"]["state"]
+	return state == agent.ViewJoining.String() || state == agent.ViewRejected.String()
 }
 
 // missingCount returns the number of members that the view of the agent misses, or "" if it does

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"serf/agent/rpc"
@@ -14,4 +15,18 @@ func TestForceLeaveKnowsALostMember(t *testing.T) {
 	testutil.Require(t, err)
 	testutil.Want(t, "status", status, 0)
 	testutil.Want(t, "output", c.out.String(), "")
+}
+
+// unjoined is an agent whose attempts to join have failed so far.
+type unjoined struct{ restarted }
+
+func (*unjoined) Stats() map[string]map[string]string {
+	return map[string]map[string]string{"view": {"state": "joining"}}
+}
+
+func TestForceLeaveWarnsIfTheAgentHasNotJoined(t *testing.T) {
+	out, errs, status := runOn(serveBackend(t, &unjoined{}, rpc.ServerConfig{}), false, "force-leave", "db")
+	if status != 0 || out != "" || !strings.HasPrefix(errs, "warning: this agent has not joined") {
+		t.Errorf("got status %d, %q and %q, want only a warning", status, out, errs)
+	}
 }

@@ -20,6 +20,8 @@ const (
 	// settleProbes is the number of probe intervals that missing members get to refute their
 	// failure after the contact has returned.
 	settleProbes = 5
+	// pushPullTimeout limits the wait of AwaitPushPull. Without TCP, gossip is all that an agent has.
+	pushPullTimeout = 10 * time.Second
 )
 
 // Qualities of a view. Package agent describes them.
@@ -50,6 +52,7 @@ type Rater struct {
 	// Only the event loop uses these fields.
 	lastContact time.Time // of any peer
 	returned    time.Time // first contact after the last silence
+	pushPullBy  time.Time // when the wait of AwaitPushPull ends; zero without that wait
 
 	mu       sync.Mutex
 	seeds    []string // those that may lead to other members
@@ -108,13 +111,30 @@ func (r *Rater) NoteContact(now time.Time) {
 	r.lastContact = now
 }
 
+// AwaitPushPull keeps the doubt of a new agent until NotePushPull, even if the view has peers.
+//
+// The cluster still gossips to an agent that restarts quickly. If one of ten members changes a tag,
+// the agent lists only that member, and a run for all members would succeed without the others.
+func (r *Rater) AwaitPushPull(now time.Time) { r.pushPullBy = now.Add(pushPullTimeout) }
+
+// NotePushPull is called when the member list of a peer has been merged.
+func (r *Rater) NotePushPull(now time.Time) {
+	if now.Before(r.pushPullBy) {
+		r.pushPullBy = now
+	}
+}
+
 // Rate publishes view with its quality. The event loop calls it after each iteration.
 func (r *Rater) Rate(now time.Time, view *membership.View) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	old := *r.latest.Load()
 	v := Rating{view, old.Quality, old.Missing}
-	if view != old.View {
+	hasChanged := view != old.View
+	if !r.pushPullBy.IsZero() && !now.Before(r.pushPullBy) {
+		r.pushPullBy, hasChanged = time.Time{}, true
+	}
+	if hasChanged {
 		v.Quality, v.Missing = r.afterChange(now, old, view)
 	}
 	settled := r.lastContact.Sub(r.returned) >= settleProbes*r.probeInterval
@@ -122,7 +142,7 @@ func (r *Rater) Rate(now time.Time, view *membership.View) {
 		// The network has worked for long enough, so the members that are still failed are really
 		// down. Otherwise one crash during an outage would keep the view doubtful forever.
 		v.Missing = nil
-	} else if view == old.View {
+	} else if !hasChanged {
 		return
 	}
 	r.store(v)
@@ -136,7 +156,7 @@ func (r *Rater) Rate(now time.Time, view *membership.View) {
 func (r *Rater) afterChange(now time.Time, old Rating, view *membership.View) (uint8, []string) {
 	alone := !views.HasPeer(view)
 	if old.Quality == Joining || old.Quality == Rejected {
-		if alone {
+		if alone || !r.pushPullBy.IsZero() {
 			return old.Quality, old.Missing
 		}
 		return Joined, nil

@@ -157,3 +157,13 @@ func viewOfLetters(letters string) *membership.View {
 	v.Members = slices.DeleteFunc(v.Members, func(m *membership.Member) bool { return m.Status == eventbus.StatusNone })
 	return v
 }
+
+func TestAgentWithoutTCPDoesNotStayJoining(t *testing.T) {
+	cfg, start, view := membership.DefaultLAN(), time.Unix(1000, 0), viewOf(eventbus.StatusAlive)
+	r := NewRater(&cfg, []string{"seed"}, false, nil)
+	r.AwaitPushPull(start)
+	r.Rate(start.Add(pushPullTimeout-1), view)
+	checkRating(t, "before the timeout", r, Joining)
+	r.Rate(start.Add(pushPullTimeout), view)
+	checkRating(t, "after the timeout", r, Joined)
+}
