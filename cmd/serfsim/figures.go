@@ -26,18 +26,30 @@ func checkFigures(path string) error {
 	return checkDestination(filepath.Join(path, "chart.svg"))
 }
 
-// writeFigures writes each chart as REPORT-KEY.svg and REPORT-KEY.csv.
-func (p *program) writeFigures(dir string, reports []*experiment.Report) error {
+// chartFile is a file of figuresFlag.
+type chartFile struct{ path, content string }
+
+// chartFiles returns each chart as REPORT-KEY.svg and REPORT-KEY.csv, or none if dir is empty.
+func chartFiles(dir string, reports []*experiment.Report) (files []chartFile) {
+	if dir == "" {
+		return nil
+	}
 	for _, c := range experiment.Charts(reports...) {
 		name := filepath.Join(dir, c.Report+"-"+c.FileKey())
-		for _, file := range [][2]string{{name + ".svg", c.SVG(c.Origin)}, {name + ".csv", c.CSV(c.Origin)}} {
-			err := p.writeTo("-figures", file[0], func(w io.Writer) error {
-				_, err := io.WriteString(w, file[1])
-				return err
-			})
-			if err != nil {
-				return err
-			}
+		files = append(files,
+			chartFile{name + ".svg", c.SVG(c.Origin)}, chartFile{name + ".csv", c.CSV(c.Origin)})
+	}
+	return files
+}
+
+func (p *program) writeFigures(files []chartFile) error {
+	for _, file := range files {
+		err := p.writeTo("-figures", file.path, func(w io.Writer) error {
+			_, err := io.WriteString(w, file.content)
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

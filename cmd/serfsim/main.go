@@ -99,7 +99,8 @@ type program struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	progress       *progress
-	notes          []string // that were printed
+	notes          []string    // that were printed
+	inputs         []inputFile // listed before the run, which may add files to their directory
 }
 
 func (p *program) app() *cli.App {
