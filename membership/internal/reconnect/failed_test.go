@@ -94,6 +94,14 @@ func TestFailedMembersArePingedForTenMinutesOrWhileAlone(t *testing.T) {
 	}
 }
 
+func TestHashiCorpVariantReconnectsWithoutPings(t *testing.T) {
+	s := newScene(2, func(c *env.Settings) { c.HashiCorp = true })
+	s.Depart(1, false)
+	s.run(10 * s.Settings.ReconnectInterval)
+	testutil.Want(t, "pings", len(s.Times("ping m1")), 0)
+	testutil.Want(t, "reconnects", len(s.Times("rejoin m1")), 10)
+}
+
 func TestAckOfAFailedMemberStartsFewContacts(t *testing.T) {
 	for members, want := range map[int]int{2: 8, 3: 1} {
 		s := newScene(members)
