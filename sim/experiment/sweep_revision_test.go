@@ -82,3 +82,17 @@ func TestOldSuspicionsAreOutdatedIfAgentsStop(t *testing.T) {
 		}
 	}
 }
+
+func TestOldCrashesAndReconnectsAreOutdated(t *testing.T) {
+	for _, c := range []struct{ options, revision, old string }{
+		{`"crash", "for": "2m"`, `,"revision":128`, ""},
+		{`"power-off", "for": "2m"`, `,"revision":128`, ""},
+		{`"form", "hashicorp": "100%"`, `"revision":98`, `"revision":34`},
+	} {
+		text := `{"seeds": "1..2", "nodes": 3, "scenario": ` + c.options + `}`
+		notes, _ := resumedNotes(t, text, c.revision, c.old)
+		if !strings.Contains(notes, "come from a version") {
+			t.Errorf("%s: notes %q, want a warning", c.options, notes)
+		}
+	}
+}

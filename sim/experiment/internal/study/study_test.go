@@ -72,6 +72,20 @@ func TestSerfStudyMatchesItsModels(t *testing.T) {
 	}
 }
 
+func TestPeriodicGossipOfFewMembersHasNoInterval(t *testing.T) {
+	bounded := make(map[string]bool)
+	for _, f := range runStudy(t, serfStudy, Setup{Seed: 1, Nodes: []int{8, 9}, Runs: 9}).Figures {
+		bounded[f.Key] = f.Bounded()
+	}
+	for suffix, want := range map[string]bool{"_8": true, "_8_periodic": false, "_9_periodic": true} {
+		for _, key := range []string{"event_half", "event_p99", "event_last"} {
+			if got, found := bounded[key+suffix]; !found || got != want {
+				t.Errorf("%s%s: found %t, has an interval %t, want %t", key, suffix, found, got, want)
+			}
+		}
+	}
+}
+
 func TestWorkersDoNotAffectStudies(t *testing.T) {
 	one := runStudy(t, swimStudy, Setup{Seed: 5, Nodes: []int{8, 16}, Runs: 8, Workers: 1})
 	three := runStudy(t, swimStudy, Setup{Seed: 5, Nodes: []int{8, 16}, Runs: 8, Workers: 3})

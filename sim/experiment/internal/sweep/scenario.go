@@ -62,6 +62,9 @@ type Scenario interface {
 	// Revision counts the corrections that have changed how p is measured. Results of different
 	// revisions are not comparable.
 	Revision(p Point) int
+	// SeedsForInterval returns how many seeds the confidence interval of the figure with a key
+	// needs, or 0 if any number suffices. samples is the Count of each seed.
+	SeedsForInterval(p Point, key string, samples int) int
 	Run(ctx context.Context, p Point) (*report.Report, error)
 }
 

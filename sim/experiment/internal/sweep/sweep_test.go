@@ -34,6 +34,8 @@ func (sum) Describe(p Point) string { return strings.Join(p.Values, " ") }
 
 func (sum) Revision(Point) int { return 0 }
 
+func (sum) SeedsForInterval(Point, string, int) int { return 0 }
+
 func (s sum) Run(_ context.Context, p Point) (*report.Report, error) {
 	return &report.Report{Setting: s.Describe(p), Figures: []report.Figure{{Name: "sum", Value: float64(int(p.Seed) + len(s.Describe(p)))}}}, nil
 }
@@ -196,7 +198,7 @@ func TestSweepEndsAfterWriteError(t *testing.T) {
 }
 
 func TestSummaryIgnoresUnmeasuredValues(t *testing.T) {
-	s := summary{figures: make(map[string]*report.Sample)}
+	s := summary{scenario: sum{}, figures: make(map[string]*report.Sample)}
 	for _, v := range []float64{math.NaN(), 2, 4} {
 		s.add(&Result{Found: &report.Report{Figures: []report.Figure{{Name: "n", Value: v}}}})
 	}

@@ -1,0 +1,67 @@
+package experiment
+
+import "serf/sim/experiment/internal/report"
+
+// This file decides which means get a confidence interval. The formula needs independent samples,
+// and enough of them to include the rare and long delays. The limits below were found by counting
+// how many intervals contain the mean of all runs, as the tests of this file do.
+
+// gossipFigure returns the mean of the times until half of the members have an update.
+func (p *Params) gossipFigure(times *report.Sample, name string) Figure {
+	f := times.Figure(name, "s")
+	// Members that gossip only at regular intervals keep their phases, so a whole run is faster or
+	// slower than another one.
+	if p.HashiCorp > 0 || p.gossipStalls() {
+		return report.WithoutInterval(f)
+	}
+	return f
+}
+
+// stallNodes is the size below which a few lost packets, or a detour through another zone, can
+// keep an update from half of the members.
+const stallNodes = 10
+
+// stallLoss is the packet loss above which gossip also stalls in larger clusters.
+const stallLoss = 0.1
+
+// gossipStalls reports whether a few updates need far longer than the others to reach half of the
+// members. If all first packets of one event in a thousand are lost, that event takes a hundred
+// times longer. It adds a tenth to the mean, but most runs do not see it.
+func (p *Params) gossipStalls() bool {
+	if p.HashiCorp == 1 {
+		return false // every update waits for the next gossip
+	}
+	return p.Loss > stallLoss || (p.Nodes < stallNodes && (p.Loss > 0 || p.Zones > 1))
+}
+
+const (
+	// skewedSeeds is the number of seeds for a figure that is many times higher in a few runs. With
+	// five seeds, only eight of ten intervals contain the mean time to agree after a partition.
+	skewedSeeds = 20
+	// slowestSamples is the number of updates for the time until the slowest members have one.
+	slowestSamples = 800
+	// stallSamples is the number of updates for the figure of gossipFigure, if gossip stalls.
+	stallSamples = 4000
+)
+
+// seedsForInterval returns how many seeds a sweep of a scenario needs for the confidence interval
+// of the figure with a key. It returns 0 if any number suffices. samples is the number of updates
+// that each seed measures.
+func (p *Params) seedsForInterval(scenario, key string, samples int) int {
+	seedsFor := func(total int) int { return max(skewedSeeds, (total-1)/max(1, samples)+1) }
+	switch key {
+	case "agreement", "join_packets", "join_bytes", "rotation", "rotation_p90":
+		return skewedSeeds
+	case "packets", "packet_bytes", "stream_bytes":
+		if scenario == "faults" {
+			return skewedSeeds
+		}
+	case "event_p99", "event_last", "tags_all":
+		return seedsFor(slowestSamples)
+	case "event_half", "tags_half", "response_half":
+		if p.gossipStalls() {
+			return seedsFor(stallSamples)
+		}
+	}
+	return 0
+}
