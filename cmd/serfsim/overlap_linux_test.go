@@ -94,7 +94,7 @@ func TestCommandsDoNotOverwriteTheirInputOrResults(t *testing.T) {
 			before := regularFiles(t)
 			status, stdout, stderr := runWithOpenFiles(t, line)
 			if status != statusUsage || stdout != "" || !strings.Contains(stderr, "overwrite") {
-				t.Errorf("status %d, output %.40q, error %q; want only an error", status, stdout, stderr)
+				t.Errorf("status %d, output %.40q, error %q; want an error", status, stdout, stderr)
 			}
 			testutil.Want(t, "files are unchanged", maps.Equal(regularFiles(t), before), true)
 		})
