@@ -5,6 +5,7 @@ package playbook
 import (
 	"regexp"
 	"strings"
+	"testing"
 )
 
 const (
@@ -15,6 +16,8 @@ const (
 	apiList  = "/srv/api.conf"
 	// web3Requests counts the requests of visitors on web3. Checks have another path.
 	web3Requests = "grep -c 'GET /?' /var/log/nginx/access.log || true"
+
+	lockOutHeading = "## If a host is broken into"
 )
 
 // balanceByHand lets nginx on lb1 balance three web servers. Only web3 responds with v2.
@@ -96,22 +99,13 @@ func recoverFromBreakIn(s *site) {
 
 // lockOutAsPrinted takes the steps of "If a host is broken into", and returns the new key.
 func (s *site) lockOutAsPrinted() (key string) {
-	const heading = "## If a host is broken into"
-	_, section, _ := strings.Cut(read(s.t, "docs/security.md"), heading)
-	commands := regexp.MustCompile("`(\\(umask|sudo )[^`]*`").FindAllString(section, -1)
-	if len(commands) != 4 {
-		s.t.Fatalf("want the commands that create the key, start the agents, and list members and keys, got %q", commands)
-	}
-	for i, command := range commands {
-		commands[i] = strings.Trim(command, "`")
-	}
-	createKey, start, listMembers, listKeys := commands[0], commands[1], commands[2], commands[3]
+	createKey, start, listMembers, listKeys := s.lockOutCommands()
 
 	s.on("web2", "echo new-token >/etc/serf/token")
 
 	key = strings.TrimSpace(s.on("lb1", createKey+"; cat new.key"))
 	s.put(trusted, "new.key", key)
-	s.on(trusted, s.block("security.md", heading))
+	s.on(trusted, s.block("security.md", lockOutHeading))
 
 	s.on(trusted, start)
 	s.awaitAlive("lb1", trusted)
@@ -122,11 +116,68 @@ func (s *site) lockOutAsPrinted() (key string) {
 
 	// The page warns that web3 gets requests until the last step.
 	s.await("lb1", "curl -s 'http://lb1/?[1-9]' | grep v2")
-	s.wants(section, "troubleshooting.md#a-listed-server-is-no-longer-a-member")
+	s.wants(s.lockOutSection(), "troubleshooting.md#a-listed-server-is-no-longer-a-member")
 	s.forgetServersAsPrinted()
 	s.awaitListed("10.0.0.3 10.0.0.4")
 	s.await("lb1", `test "$(curl -s 'http://lb1/?[1-20]' | sort -u)" = v1 && ! pgrep -f '^nginx: worker process is shutting'`)
 	return key
+}
+
+func (s *site) lockOutSection() string {
+	_, section, _ := strings.Cut(read(s.t, "docs/security.md"), lockOutHeading)
+	return section
+}
+
+// lockOutCommands returns the commands that stand within the sentences of the lock-out.
+func (s *site) lockOutCommands() (createKey, start, listMembers, listKeys string) {
+	commands := regexp.MustCompile("`(\\(umask|sudo )[^`]*`").FindAllString(s.lockOutSection(), -1)
+	if len(commands) != 4 {
+		s.t.Fatalf("want the commands that create the key, start the agents, and list members and keys, got %q", commands)
+	}
+	for i, command := range commands {
+		commands[i] = strings.Trim(command, "`")
+	}
+	return commands[0], commands[1], commands[2], commands[3]
+}
+
+// web1 and web2 run Debian's serf, with encrypt_key and with a keyring file. lb1 runs this program,
+// and also has encrypt_key.
+func TestGuideLocksAHostOutOfAMixedCluster(t *testing.T) {
+	const all, debian = trusted + " web3", "web1 web2"
+	s := newSite(t, strings.Fields(all)...)
+	s.installProgram("lb1 web3")
+	s.local("for host in " + debian + `; do scp /usr/bin/serf /lib/systemd/system/serf.service $host:; done`)
+	s.on(debian, `cd ~admin; cp serf /usr/bin; cp serf.service /lib/systemd/system; systemctl daemon-reload
+		mkdir /etc/serf /var/lib/serf`)
+	oldKey := strings.TrimSpace(s.on("lb1", "serf keygen"))
+	s.put(all, "/etc/serf/serf.json", `{"interface": "eth0", "retry_join": ["lb1"], "rejoin_after_leave": true,
+		"snapshot_path": "/var/lib/serf/snapshot"}`)
+	s.put("lb1 web1 web3", "/etc/serf/secret.json", `{"encrypt_key": "`+oldKey+`"}`)
+	s.put("web2", "/etc/serf/secret.json", `{"keyring_file": "/var/lib/serf/ring"}`)
+	s.put("web2", "/var/lib/serf/ring", `["`+oldKey+`"]`)
+	s.on(all, "systemctl start serf")
+	s.awaitAlive("lb1", all)
+
+	cautions, _, _ := strings.Cut(s.lockOutSection(), "\n1. ")
+	s.wants(cautions, "keep `encrypt_key`", "do not write `keys.json`", "`snapshot_path`", `["NEW_KEY"]`)
+	s.on("lb1", "rm /etc/serf/secret.json")
+	s.put("lb1 web1", "/etc/serf/keys.json", s.block("keys.md", "write `/etc/serf/keys.json`"))
+	s.wants(s.on("web1", "! timeout 60 serf agent -config-dir=/etc/serf"), "invalid keys: encrypt_key_file")
+	s.on("web1", "rm /etc/serf/keys.json") // the caution is needed
+
+	createKey, start, listMembers, listKeys := s.lockOutCommands()
+	key := strings.TrimSpace(s.on("lb1", createKey+"; cat new.key"))
+	s.on("lb1", s.block("security.md", lockOutHeading))
+	s.on(debian, "systemctl stop serf; rm /var/lib/serf/snapshot")
+	s.put("web1", "/etc/serf/secret.json", `{"encrypt_key": "`+key+`"}`)
+	s.put("web2", "/var/lib/serf/ring", `["`+key+`"]`)
+
+	s.on(trusted, start)
+	s.awaitAlive("lb1", trusted)
+	s.wants(s.on("web3", "! serf join "+trusted), "decrypt")
+	s.lacks(s.on(trusted, listMembers), "web3")
+	s.await("lb1", listKeys+" | grep -F '"+key+"  [3/3]'")
+	s.lacks(s.on("lb1", listKeys), oldKey)
 }
 
 // forgetServersAsPrinted follows "A listed server is no longer a member" for the lists of addLists.
