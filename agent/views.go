@@ -63,7 +63,7 @@ type ViewQuality uint8
 const (
 	// ViewJoined: the agent is in contact with its cluster, or is its only member.
 	ViewJoined ViewQuality = health.Joined
-	// ViewJoining: the agent expects other members, and has not reached one since its start.
+	// ViewJoining: the agent expects other members, and has not got the member list of one yet.
 	ViewJoining ViewQuality = health.Joining
 	// ViewRejected: like ViewJoining, and a peer has rejected a join, for example because of its
 	// encryption key.
