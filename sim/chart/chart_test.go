@@ -217,3 +217,13 @@ func TestExactPointKeepsIntervalsOfOthers(t *testing.T) {
 		t.Errorf("%d intervals are drawn, want 2", n)
 	}
 }
+
+func TestBandDoesNotFallToZeroWithoutAnInterval(t *testing.T) {
+	s := Series{Name: "a", Points: []Point{{X: -1, Y: 5}}}
+	for x := range pointsMarked {
+		s.Points = append(s.Points, Point{X: float64(x), Y: 5, Low: 4, High: 6})
+	}
+	if n := strings.Count((&Chart{Series: []Series{s}}).HTML(), `class="sure"`); n != pointsMarked {
+		t.Errorf("%d bars are drawn, want %d", n, pointsMarked)
+	}
+}

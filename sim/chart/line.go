@@ -147,9 +147,11 @@ func (c *Chart) intervals(b *strings.Builder, x, y scale, s *Series) {
 	if !slices.ContainsFunc(s.Points, Point.estimate) {
 		return
 	}
+	// A band would fall to zero at a value that has no interval.
+	hasGap := slices.ContainsFunc(s.Points, func(p Point) bool { return p.Y != 0 && p.Low == 0 && p.High == 0 })
 	for k := range s.Points {
 		p, q := s.Points[k], s.Points[len(s.Points)-1-k]
-		if len(s.Points) <= pointsMarked {
+		if len(s.Points) <= pointsMarked || hasGap {
 			if !p.estimate() { // exact, such as a count of 0
 				continue
 			}
