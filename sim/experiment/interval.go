@@ -17,6 +17,15 @@ func (p *Params) gossipFigure(times *report.Sample, name string) Figure {
 	return f
 }
 
+// agreementFigure removes the interval from the mean of a few partitions if members have
+// HashiCorp's rules. A rare split then waits for a reconnect, which takes ten times longer.
+func (p *Params) agreementFigure(f Figure) Figure {
+	if p.HashiCorp > 0 {
+		return report.WithoutInterval(f)
+	}
+	return f
+}
+
 // stallNodes is the size below which a few lost packets, or a detour through another zone, can
 // keep an update from half of the members.
 const stallNodes = 10
@@ -41,6 +50,8 @@ const (
 	// skewedSeeds is the number of seeds for a figure that is many times higher in a few runs. With
 	// five seeds, only eight of ten intervals contain the mean time to agree after a partition.
 	skewedSeeds = 20
+	// reconnectSeeds replaces it for the time to agree with HashiCorp's rules: see agreementFigure.
+	reconnectSeeds = 300
 	// slowestSamples is the number of updates for the time until the slowest members have one.
 	slowestSamples = 800
 	// stallSamples is the number of updates for the figure of gossipFigure, if gossip stalls.
@@ -52,6 +63,9 @@ const (
 // that each seed measures.
 func (p *Params) seedsForInterval(scenario, key string, samples int) int {
 	seedsFor := func(total int) int { return max(skewedSeeds, (total-1)/max(1, samples)+1) }
+	if key == "agreement" && p.HashiCorp > 0 {
+		return reconnectSeeds
+	}
 	switch key {
 	case "agreement", "join_packets", "join_bytes", "rotation", "rotation_p90":
 		return skewedSeeds
