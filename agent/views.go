@@ -99,6 +99,12 @@ func (a *Agent) RatedView() RatedView {
 	return RatedView{r.View, ViewQuality(r.Quality), r.Missing}
 }
 
+// isJoining reports whether the agent still waits for its first join.
+func (a *Agent) isJoining() bool {
+	q := a.RatedView().Quality
+	return q == ViewJoining || q == ViewRejected
+}
+
 // Doubt returns nil if a program can act on a list of n members from this view, and otherwise the
 // reason. The reason contains no names or addresses; v.Missing has the names.
 //

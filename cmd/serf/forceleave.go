@@ -48,7 +48,8 @@ func (p *program) forceLeave(c *cli.Context) error {
 	if !known && p.interactive() {
 		missing, isLost = missingCount(c, client), slices.Contains(lostNames(c, client), node)
 	}
-	wasJoining := !known && isJoining(c, client)
+	// Scripts can rely on an empty standard error without -prune. The agent logs a warning too.
+	wasJoining := !known && (prune || p.interactive()) && isJoining(c, client)
 	if err := client.ForceLeave(c.Context, node, prune); err != nil {
 		return failure("Error force leaving: %v", err)
 	}

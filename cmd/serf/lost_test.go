@@ -25,7 +25,7 @@ func (*unjoined) Stats() map[string]map[string]string {
 }
 
 func TestForceLeaveWarnsIfTheAgentHasNotJoined(t *testing.T) {
-	out, errs, status := runOn(serveBackend(t, &unjoined{}, rpc.ServerConfig{}), false, "force-leave", "db")
+	out, errs, status := runOn(serveBackend(t, &unjoined{}, rpc.ServerConfig{}), false, "force-leave", "-prune", "db")
 	if status != 0 || out != "" || !strings.HasPrefix(errs, "warning: this agent has not joined") {
 		t.Errorf("got status %d, %q and %q, want only a warning", status, out, errs)
 	}
