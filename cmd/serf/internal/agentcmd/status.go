@@ -53,7 +53,8 @@ func (a *agentProcess) status(view *agent.View) string {
 		text += fmt.Sprintf(", %d failed", n)
 	}
 	if a.reload.err != nil {
-		text += "; configuration not reloaded: " + a.reload.err.Error()
+		// Any user of the host can read the status.
+		text += "; configuration not reloaded: " + a.source.hidden.HideAll(a.reload.err.Error())
 	}
 	return text
 }
