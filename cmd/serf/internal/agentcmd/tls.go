@@ -17,7 +17,7 @@ func (a *agentProcess) serverTLS(component string, files rpc.TLSFiles) (*tls.Con
 		return nil, nil
 	}
 	state, _ := os.Stat(files.CA) // before reading: a later change is seen next time
-	settings, err := files.Server(a.logOldCertificate)
+	settings, err := files.Server(func(err error) { a.logOldCertificate(component, err) })
 	// A pipe can be read only once.
 	if err != nil || state == nil || !state.Mode().IsRegular() {
 		return settings, err
@@ -36,8 +36,8 @@ func (a *agentProcess) serverTLS(component string, files rpc.TLSFiles) (*tls.Con
 	return settings, nil
 }
 
-func (a *agentProcess) logOldCertificate(err error) {
-	a.log.PrintfLimited("rpc certificate", journal.Err, "agent.ipc",
+func (a *agentProcess) logOldCertificate(component string, err error) {
+	a.log.PrintfLimited(component+" certificate", journal.Err, component,
 		"Failed to reload the certificate, using the old one: %v", err)
 }
 
