@@ -13,7 +13,7 @@ import "math"
 //			m.Sequence = f.Uint32()
 //
 // If a field occurs twice, the last value is used. Unknown keys and additional array elements are
-// skipped. After an error, all getters return zero values and More returns false.
+// skipped. After an error, More returns false, and the results of getters have no meaning.
 type Fields struct {
 	// R is the underlying Reader. Callers can read types without a getter from it and pass errors
 	// to Fail.
