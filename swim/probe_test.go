@@ -208,6 +208,25 @@ func TestSecondAddressOfTargetIsStored(t *testing.T) {
 	want(t, "direct acks", s.ProbeAcks-before.ProbeAcks, s.Probes-before.Probes)
 }
 
+// A host with a floating address, or behind NAT, sends from another address than it advertises.
+func TestHelperMaySendFromItsSecondAddress(t *testing.T) {
+	w := newWorld(t)
+	c := w.cluster(3, nil)
+	prober, target := c[0], c[1]
+	c[2].source = netip.MustParseAddrPort("192.168.7.7:7946")
+	w.run(10 * time.Second)
+
+	w.lose = func(from, to *actor, _ bool) bool { return from != c[2] && to != c[2] }
+	w.run(time.Minute)
+	want(t, "probes that a helper has saved", prober.Stats().ProbeLateAcks > 10, true)
+	want(t, "failed probes over the broken link", prober.Stats().ProbeFailures, 0)
+
+	w.lose = func(from, to *actor, _ bool) bool { return from == target || to == target }
+	w.run(time.Minute)
+	want(t, "status of the target", prober.status("b"), "unknown")
+	want(t, "nacks have arrived", prober.Stats().ProbeNacks > 0, true)
+}
+
 func TestSequenceNumbersAreNotGuessable(t *testing.T) {
 	w := newWorld(t)
 	c := w.cluster(2, nil)
