@@ -37,7 +37,7 @@ type Stats struct {
 	// Coordinates reports whether network coordinates are enabled.
 	Coordinates bool
 	Coordinate  coordinate.Stats
-	// Lost is the number of removed members that are still contacted.
+	// Lost is the number of members that only the snapshot knows, and that are still contacted.
 	Lost int
 }
 
