@@ -85,6 +85,8 @@ func TestNoticeLines(t *testing.T) {
 			"[WARN] serf: minority in name conflict resolution, quiting [0 / 1]"},
 		{membership.Notice{Kind: membership.NoticeVoteResult, Votes: 3, Target: membership.JoinTarget{Addr: addr}},
 			"[INFO] serf: minority in name conflict resolution [0 / 3], but 127.0.0.72:7946 does not respond; keeping the name"},
+		{membership.Notice{Kind: membership.NoticeVoteResult, Votes: 3, Target: membership.JoinTarget{Addr: other.Addr}},
+			"[INFO] serf: minority in name conflict resolution [0 / 3], but 127.0.0.75:7946 does not respond; keeping the name"},
 		{membership.Notice{Kind: membership.NoticeVoteResult, Votes: 3, VotesFor: 2},
 			"[INFO] serf: majority in name conflict resolution [2 / 3]"},
 		{membership.Notice{Kind: membership.NoticeVoteResult, Votes: 1},
