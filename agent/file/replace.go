@@ -76,11 +76,14 @@ func Create(path string, content []byte) error {
 		return err
 	}
 	err = writeSynced(path, os.O_EXCL, content)
+	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op == "open" {
+		return err // a file at path is not from this call
+	}
 	if err == nil {
 		// After a loss of power, an agent could otherwise lack the keyring file that it needs.
 		err = SyncDir(filepath.Dir(path))
 	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+	if err != nil {
 		_ = os.Remove(path)
 	}
 	return err

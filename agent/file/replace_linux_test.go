@@ -18,12 +18,7 @@ import (
 // the size of files simulates a full disk.
 func TestFullDiskKeepsFileContent(t *testing.T) {
 	// The limit would also hit the log of opened files that "go test" has this process write.
-	if os.Getenv("SERF_TEST_CHILD") == "" {
-		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-		child.Env = append(os.Environ(), "SERF_TEST_CHILD=1")
-		if out, err := child.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+	if ranInChild(t) {
 		return
 	}
 	path := filepath.Join(t.TempDir(), "keys")
@@ -38,7 +33,7 @@ func TestFullDiskKeepsFileContent(t *testing.T) {
 		return err
 	}
 	for _, capacity := range []uint64{0, uint64(len(old)), uint64(len(old)) + 1000} {
-		err := withFileSizeLimit(t, capacity, func() error { return replace(strings.Repeat("new", 2000)) })
+		err := withLimit(t, unix.RLIMIT_FSIZE, capacity, func() error { return replace(strings.Repeat("new", 2000)) })
 		if !errors.Is(err, syscall.EFBIG) {
 			t.Errorf("%d bytes of capacity: %v", capacity, err)
 		}
@@ -52,18 +47,46 @@ func TestFullDiskKeepsFileContent(t *testing.T) {
 	}
 }
 
-// withFileSizeLimit runs f while no file can grow beyond a size in bytes.
-func withFileSizeLimit(t *testing.T, bytes uint64, f func() error) error {
+// Linux reports the lack of file descriptors before it finds out that the file exists.
+func TestFailedCreateKeepsExistingFile(t *testing.T) {
+	if ranInChild(t) {
+		return
+	}
+	path := filepath.Join(t.TempDir(), "keys")
+	testutil.WriteFile(t, path, "old")
+	err := withLimit(t, unix.RLIMIT_NOFILE, 0, func() error { return Create(path, []byte("new")) })
+	if !errors.Is(err, syscall.EMFILE) {
+		t.Errorf("got %v, want EMFILE", err)
+	}
+	testutil.CheckFile(t, path, "old")
+}
+
+// ranInChild runs the test in a new process. In that process, it returns false instead.
+func ranInChild(t *testing.T) bool {
+	t.Helper()
+	if os.Getenv("SERF_TEST_CHILD") != "" {
+		return false
+	}
+	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), "SERF_TEST_CHILD=1")
+	if out, err := child.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return true
+}
+
+// withLimit runs f while a resource of the process is limited.
+func withLimit(t *testing.T, resource int, limit uint64, f func() error) error {
 	t.Helper()
 	var before syscall.Rlimit
-	if err := syscall.Getrlimit(unix.RLIMIT_FSIZE, &before); err != nil {
+	if err := syscall.Getrlimit(resource, &before); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Setrlimit(unix.RLIMIT_FSIZE, &syscall.Rlimit{Cur: bytes, Max: before.Max}); err != nil {
+	if err := syscall.Setrlimit(resource, &syscall.Rlimit{Cur: limit, Max: before.Max}); err != nil {
 		t.Fatal(err)
 	}
 	err := f()
-	if err := syscall.Setrlimit(unix.RLIMIT_FSIZE, &before); err != nil {
+	if err := syscall.Setrlimit(resource, &before); err != nil {
 		t.Fatal(err)
 	}
 	return err
