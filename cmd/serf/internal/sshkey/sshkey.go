@@ -162,6 +162,9 @@ func explain(path string, failure error) string {
 	switch {
 	case err != nil || !unreadableKey().MatchString(text):
 		return text
+	case strings.Contains(text, "ssh_askpass: "):
+		// The missing file is the program that asks for the passphrase of a valid key.
+		return text
 	case !isPrivate && block != nil && strings.HasSuffix(block.Type, "PRIVATE KEY") && strings.Contains(text, "No such file"):
 		return fmt.Sprintf("a key in PEM format needs its public key; create it with: ssh-keygen -y -f %s > %[1]s.pub", word)
 	case isPrivate && bytes.Contains(content, []byte("\r\n")):
