@@ -1,0 +1,27 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestChangelogHasMaintainerAsWritten(t *testing.T) {
+	testutil.NeedPrograms(t, "dpkg-deb")
+	// The program go stands in for serf, because the script reads the modules of a program.
+	const script = `mkdir -p "$0/etc" "$0/usr/bin" "$0/usr/lib/serf" "$0/usr/share/doc/serf" "$0/usr/share/man"
+		ln -s "$(go env GOROOT)/bin/go" "$0/usr/bin/serf"
+		../deb/build "$0" 1.0.0 all "$0.deb"
+		gzip -dc "$0/usr/share/doc/serf/changelog.gz"`
+	for _, name := range []string{"R&D", "CI/CD", `CORP\build`, "UPDATE Team"} {
+		cmd := exec.Command("sh", "-ec", script, t.TempDir()+"/tree")
+		cmd.Env = append(os.Environ(), "DEBFULLNAME="+name, "DEBEMAIL=ops@example.com")
+		out, err := cmd.CombinedOutput()
+		if err != nil || !strings.Contains(string(out), " -- "+name+" <ops@example.com>  ") {
+			t.Errorf("%s: %v\n%s", name, err, out)
+		}
+	}
+}
