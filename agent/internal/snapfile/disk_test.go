@@ -282,7 +282,10 @@ func (f *fakeFile) WriteAt(p []byte, at int64) (int, error) {
 	if n > 0 {
 		f.node.apply(fakeChange{at, slices.Clone(p[:n])})
 	}
-	return n, err
+	if err != nil {
+		return 0, err // like os.File, which does not count the part
+	}
+	return n, nil
 }
 
 func (f *fakeFile) Truncate(size int64) error {

@@ -32,6 +32,10 @@ func TestFullTmpfs(t *testing.T) {
 	if _, err := s.open(false); err != nil {
 		t.Fatal(err)
 	}
+	s.Append(aliveRecord(0)) // its page leaves room for a part of a later write
+	if err := s.write(time.Now()); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(filler, make([]byte, 1<<20), 0o600); err == nil {
 		t.Fatal("the file system takes more than its size")
 	}
@@ -44,6 +48,9 @@ func TestFullTmpfs(t *testing.T) {
 	}
 	if got := len(logLines(log, "no space left on device")); failures == 0 || got != 1 {
 		t.Errorf("%d failures: got %d lines, want 1", failures, got)
+	}
+	if got := logLines(log, "another process"); len(got) > 0 {
+		t.Errorf("a partial write is blamed on another process: %v", got)
 	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
