@@ -10,14 +10,14 @@ import (
 )
 
 func TestChangelogHasMaintainerAsWritten(t *testing.T) {
-	testutil.NeedPrograms(t, "dpkg-deb")
-	// The program go stands in for serf, because the script reads the modules of a program.
+	testutil.NeedPrograms(t, "dpkg-deb", "git")
+	dir := newSmallCheckout(t)
 	const script = `mkdir -p "$0/etc" "$0/usr/bin" "$0/usr/lib/serf" "$0/usr/share/doc/serf" "$0/usr/share/man"
-		ln -s "$(go env GOROOT)/bin/go" "$0/usr/bin/serf"
-		../deb/build "$0" 1.0.0 all "$0.deb"
+		cmd/serf/dist/deb/build "$0" 1.0.0 all "$0.deb"
 		gzip -dc "$0/usr/share/doc/serf/changelog.gz"`
 	for _, name := range []string{"R&D", "CI/CD", `CORP\build`, "UPDATE Team"} {
 		cmd := exec.Command("sh", "-ec", script, t.TempDir()+"/tree")
+		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "DEBFULLNAME="+name, "DEBEMAIL=ops@example.com")
 		out, err := cmd.CombinedOutput()
 		if err != nil || !strings.Contains(string(out), " -- "+name+" <ops@example.com>  ") {
