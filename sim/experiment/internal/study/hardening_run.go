@@ -111,13 +111,13 @@ func (p *hardeningCondition) run(ctx context.Context, seed uint64, change func(*
 	if err := harness.Advance(ctx, w, hardeningEvents*eventInterval+phase()); err != nil {
 		return r, err
 	}
-	r.effects = ruleEffects(w)
+	r.effects = ruleEffects(w, victim) // the crash deletes its counters
 	crash := p.watchCrash(w, victim, events)
 	if err := harness.AdvanceUntil(ctx, w, hardeningLimit, 100*time.Millisecond, func() bool { return len(crash.reporters) == p.nodes-1 }); err != nil {
 		return r, err
 	}
 	r.times = [...]float64{crash.first, crash.all, events.mean()}
-	for i, n := range ruleEffects(w) {
+	for i, n := range ruleEffects(w, hosts[1:]...) {
 		r.effects[i] += n
 	}
 	r.hash = w.Hash()
@@ -208,10 +208,10 @@ func (p *hardeningCondition) watchCrash(w *sim.World, victim int, events *eventT
 	return c
 }
 
-// ruleEffects returns how often each watched rule had an effect, summed over all running hosts.
-func ruleEffects(w *sim.World) []uint64 {
+// ruleEffects returns how often each watched rule had an effect, summed over those hosts that run.
+func ruleEffects(w *sim.World, hosts ...int) []uint64 {
 	counts := make([]uint64, len(watchedRules))
-	for h := range w.Hosts() {
+	for _, h := range hosts {
 		stats, up := w.Stats(h)
 		if !up {
 			continue

@@ -10,6 +10,7 @@ import (
 
 	"serf/sim/experiment/internal/report"
 
+	"serf/membership"
 	"serf/sim"
 	"serf/sim/testutil"
 )
@@ -91,5 +92,18 @@ func TestComparisonEndsAfterEnoughIdenticalRuns(t *testing.T) {
 	}
 	if p.idle() {
 		t.Error("the comparison ended although a pair differed")
+	}
+}
+
+func TestEffectsOfWatchedRulesCountOnce(t *testing.T) {
+	rules := watchedRules
+	defer func() { watchedRules = rules }()
+	watchedRules = []watched{{effects: func(*membership.Stats) uint64 { return 1 }}}
+	r, err := (&hardeningCondition{nodes: 5}).run(t.Context(), 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.effects[0] != 5 {
+		t.Errorf("%d effects, want one for each of 5 members", r.effects[0])
 	}
 }
