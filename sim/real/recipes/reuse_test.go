@@ -4,7 +4,6 @@ package recipes
 
 import (
 	"net/http"
-	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,8 +26,8 @@ func TestCostOfClosingConnections(t *testing.T) {
 		haproxyRecipe: "/etc/haproxy/web.cfg", caddyRecipe: "/etc/caddy/Caddyfile", traefikRecipe: "/etc/traefik/traefik.toml",
 	} {
 		t.Run(recipe, func(t *testing.T) {
-			if _, err := exec.LookPath("traefik"); err != nil && recipe == traefikRecipe {
-				t.Skip(err)
+			if recipe == traefikRecipe {
+				testutil.NeedPrograms(t, "traefik")
 			}
 			s := &site{T: t, blocks: readPages(t), network: process.NewNetwork(t)}
 			webs, lb := s.newWebServers(1), s.newBalancer("lb", recipe)
