@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -131,8 +132,11 @@ func (p *program) reconnect(ctx context.Context, c *cli.Context) (*rpc.Client, e
 	}
 }
 
-// isRejected reports whether err comes from the agent, so that a retry cannot succeed.
-func isRejected(err error) bool { return errors.As(err, new(*rpc.RemoteError)) }
+// isRejected reports whether err comes from the agent, and a retry cannot succeed.
+func isRejected(err error) bool {
+	remote, isRemote := errors.AsType[*rpc.RemoteError](err)
+	return isRemote && !strings.HasPrefix(remote.Text, tooManyClients)
+}
 
 // stopTimeout is how long the agent may take to end a subscription.
 const stopTimeout = 2 * time.Second

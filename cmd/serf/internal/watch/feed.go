@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -112,7 +113,9 @@ func (f *feed) reconnect(ctx context.Context, err error) *session {
 				return s
 			}
 		}
-		if errors.As(err, new(*rpc.RemoteError)) {
+		// The limit of connections ends when another client disconnects.
+		remote, isRemote := errors.AsType[*rpc.RemoteError](err)
+		if isRemote && !strings.HasPrefix(remote.Text, "Too many clients") {
 			f.rejected <- err
 			return nil
 		}
