@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,11 +21,11 @@ type connectError struct{ error }
 
 func (e connectError) Unwrap() error { return e.error }
 
-// hint adds a line of advice unless it is empty. Hints are printed at the end of the command:
-// always after a failure, but after a success only on a terminal, because callers may read standard
-// error together with the output.
+// hint adds a line of advice unless it is empty or a repetition. Hints are printed at the end of
+// the command: always after a failure, but after a success only on a terminal, because callers may
+// read standard error together with the output.
 func (p *program) hint(text string) {
-	if text != "" {
+	if text != "" && !slices.Contains(p.hints, text) {
 		p.hints = append(p.hints, text)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"serf/cmd/serf/internal/secret"
 )
 
 // networkCommands calls every command that connects to an agent.
@@ -103,4 +105,17 @@ func runAgainst(addr string, rpcTimeout time.Duration, args ...string) (stdout, 
 		getenv: func(name string) string { return map[string]string{"SERF_RPC_ADDR": addr}[name] }}
 	status = p.run(context.Background(), args)
 	return out.String(), errs.String(), status
+}
+
+// Each attempt of monitor -reconnect adds a hint while the file with the token is missing.
+func TestRepeatedHintIsPrintedOnce(t *testing.T) {
+	var out strings.Builder
+	p := &program{stderr: &out, hidden: new(secret.Filter)}
+	for _, text := range []string{"a", "b", "a"} {
+		p.hint(text)
+	}
+	p.printHints(1)
+	if got := out.String(); got != "hint: a\nhint: b\n" {
+		t.Errorf("got %q, want each hint once", got)
+	}
 }
