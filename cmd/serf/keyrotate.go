@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"maps"
@@ -39,6 +40,10 @@ func (k *keyRun) rotateToTheEnd(key string) error {
 // key, it could not read the messages of the others. After a failure, the command can be repeated.
 func (k *keyRun) rotate(key string) error {
 	k.repeats, k.rotating = rotateRepeats, true
+	// Agents accept a key with a carriage return at its end, but list it without one.
+	if raw, err := base64.StdEncoding.DecodeString(key); err == nil {
+		key = base64.StdEncoding.EncodeToString(raw)
+	}
 	// Other members may know failed ones that this agent does not. Errors and doubts are left to
 	// the installation.
 	first, _ := k.client.ListKeys(k.ctx)

@@ -214,3 +214,15 @@ func TestKeyChangesNameMembersThatHaveLeft(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The shell keeps the carriage return in -rotate="$(cat key)" for a file from Windows.
+func TestRotationAcceptsAKeyWithACarriageReturn(t *testing.T) {
+	n1 := startAgent(program{}, "n1", "-encrypt=AAAAAAAAAAAAAAAAAAAAAA==",
+		"-keyring-file="+t.TempDir()+"/keyring")
+	defer n1.checkExit(t, 1)
+	defer n1.stop()
+	out, errs, status := runOn(n1.awaitOutput(t, banner)[2], false, "keys", "-rotate="+keyForAll+"\r")
+	if status != 0 || !strings.Contains(out, "removed 1 old keys") {
+		t.Errorf("exit status %d, want a complete rotation:\n%s%s", status, out, errs)
+	}
+}
