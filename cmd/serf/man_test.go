@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -43,4 +44,13 @@ func readFile(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	return string(content)
+}
+
+func TestManualPageExplainsStatusesOfRelease(t *testing.T) {
+	page := manPages(visible((&program{}).commands()), "2025-05-20")["serf-release.1"]
+	for _, status := range []int{exitStarted, exitIncomplete} {
+		if !regexp.MustCompile(strconv.Itoa(status) + `: [^.]*serf release`).MatchString(page) {
+			t.Errorf("the exit status %d is missing", status)
+		}
+	}
 }
