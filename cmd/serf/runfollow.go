@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 )
 
 // unfinishedBytesMax is the length at which a line of output is printed without its end.
@@ -36,6 +37,12 @@ func (f *runFollower) output(member string, omitted int64, output []byte) {
 	end := bytes.LastIndexByte(output, '\n') + 1
 	if len(output)-end >= unfinishedBytesMax {
 		end = len(output)
+		// The rest of a character arrives with the next output.
+		for n := 1; n < utf8.UTFMax; n++ {
+			if !utf8.FullRune(output[len(output)-n:]) {
+				end = len(output) - n
+			}
+		}
 	}
 	f.printLines(member, "|", outputLines(omitted, output[:end]))
 	f.unfinished[member] = bytes.Clone(output[end:])
