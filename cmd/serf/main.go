@@ -52,6 +52,8 @@ type program struct {
 	notes          *heldNotes     // nil unless it is stderr
 	crashed        bool           // an unexpected error was printed
 	hidden         *secret.Filter // secrets that errors and hints must not quote
+	// rpcTimeout replaces the default timeout for requests that the agent answers from memory.
+	rpcTimeout time.Duration
 
 	// The following fields are set by tests only.
 
@@ -59,8 +61,6 @@ type program struct {
 	signals <-chan os.Signal
 	// syslogPaths replaces journal.SyslogPaths.
 	syslogPaths []string
-	// rpcTimeout replaces the default timeout for requests that the agent answers from memory.
-	rpcTimeout time.Duration
 	// shortWaits replaces rpc.TimeoutDefault, endingTimeout, lastListTimeout, queryGrace, and the
 	// waits that agentcmd.Command.ShortWaits names.
 	shortWaits time.Duration

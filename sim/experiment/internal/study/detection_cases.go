@@ -144,7 +144,7 @@ func (f *falseFailures) run(ctx context.Context, c *detectionCase, seed uint64, 
 	return p.Err
 }
 
-// count counts reports. Those about the same member within detectionPause count as one.
+// count counts reports. Those about the same member within half of detectionPause count as one.
 func (f *falseFailures) count(w *sim.World) {
 	last := make(map[int]time.Duration)
 	w.Observe = func(_ int, e *membership.Effect) {
