@@ -30,7 +30,7 @@ func (p *program) runAndWrite(c *cli.Context, params experiment.Params, duration
 		return badUsage(c, "-compare: %v", err)
 	}
 	p.noteSettings(other.Profile, other.Settings, c.String("set")+","+changes)
-	if !c.IsSet("for") && other.For == params.For {
+	if c.String("for") == "" && other.For == params.For {
 		other.For = duration(other)
 	}
 	other.Progress = nil
