@@ -48,7 +48,7 @@ func (r *Report) counterpart(o *Report, i int) int {
 // GroupedRate and SlowestFigure.
 func Difference(a, b *Figure) Figure {
 	d := Figure{Key: a.Key, Name: a.Name, Text: sharedLabel(a.Text, b.Text), Unit: a.Unit, Clocked: a.Clocked, Value: b.Value - a.Value}
-	if !a.Measured() || !b.Measured() {
+	if !a.Measured() || !b.Measured() || onlyOneAgrees(a, b) {
 		d.Value = math.NaN()
 		return d
 	}
@@ -86,7 +86,10 @@ func writeComparison(w io.Writer, a, b, d *Report) {
 	for i := range a.Figures {
 		f := &a.Figures[i]
 		row := []string{f.Label(), f.amount()}
-		if k := b.counterpart(a, i); k >= 0 {
+		if k := b.counterpart(a, i); k >= 0 && onlyOneAgrees(f, &b.Figures[k]) {
+			rows = append(rows, row)
+			row = []string{b.Figures[k].Label(), "", b.Figures[k].amount()}
+		} else if k >= 0 {
 			row[0] = sharedLabel(row[0], b.Figures[k].Label())
 			row = append(append(row, b.Figures[k].amount()), d.Figures[d.counterpart(a, i)].change(f)...)
 		}
