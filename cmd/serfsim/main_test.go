@@ -270,6 +270,7 @@ func TestDescriptionsFollowTheOptions(t *testing.T) {
 		"run -nodes 4 -for 1m -hashicorp 100% crash":  "expected: time to the first probe + probe interval + suspicion",
 		"run -nodes 4 -for 1s -bandwidth 64kbit idle": "bandwidth 64 kbit/s",
 		"run -nodes 4 -for 1s -zone-latency 5ms idle": "note: -zone-latency has no effect without -zones",
+		"run -nodes 4 -for 1s -loss 7% idle":          "loss 7 %",
 		"plan -nodes 4 -for 1s":                       "To measure streams, use -for 30s or more.",
 	} {
 		if status, out, errs := call(t, t.Context(), strings.Fields(args)...); status != 0 || !strings.Contains(out+errs, want) {
