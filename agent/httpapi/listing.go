@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -99,7 +100,9 @@ type memberFilter struct {
 
 func parseMemberFilter(query url.Values, limit int) (memberFilter, error) {
 	f := memberFilter{name: query.Get("name"), status: query.Get("status"), limit: limit}
-	f.key = url.Values{"n": {f.name}, "s": {f.status}, "t": query["tag"]}.Encode() + string(encode(limit))
+	f.key = url.Values{
+		"n": {f.name}, "s": {f.status}, "t": query["tag"], "l": {strconv.Itoa(limit)},
+	}.Encode()
 	var err error
 	f.tags, err = parseTags(query["tag"])
 	return f, err

@@ -178,6 +178,19 @@ func TestClientsShareEncodedMembers(t *testing.T) {
 	}
 }
 
+func TestDifferentFiltersDoNotShareAResult(t *testing.T) {
+	url := serve(t, newFake(
+		newMember("a", eventbus.StatusAlive, "shard", "1"),
+		newMember("b", eventbus.StatusAlive, "shard", "11"),
+	))
+	for query, want := range map[string]string{"tag=shard=1&limit=10": "a", "tag=shard=11": "b"} {
+		_, text := request(t, "GET", url+"/v1/members?"+query, "")
+		if !strings.Contains(text, `"name":"`+want+`"`) {
+			t.Errorf("%s: got %s, want the member %s", query, text, want)
+		}
+	}
+}
+
 func TestServiceThatIsDownKeepsItsTargetAndTag(t *testing.T) {
 	f := newFake(newMember("web1", eventbus.StatusAlive, "down_http", "80"))
 	url := serve(t, f, func(c *Config) {
