@@ -58,6 +58,20 @@ func TestResponsesExplainChangesOfMembers(t *testing.T) {
 	}
 }
 
+func TestStatusCountsEventsThatHandlersHaveMissed(t *testing.T) {
+	s := serveListener(t, newFake(web1), listen(t, "127.0.0.1:0"), func(c *Config) {
+		c.EachErrorCounter = func(yield func(string, uint64)) {
+			yield("handler_events_dropped", 7)
+			yield("handler_runs_failed", 1)
+		}
+	})
+	const want = `"trouble":{"handler_events_dropped":7}`
+	got := string(s.status(httptest.NewRequest("GET", "/v1/stream", nil)))
+	if !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestStatusHasHandlersWithoutTheirScripts(t *testing.T) {
 	failing := handler.Status{Filters: "user:deploy", Script: "curl -u secret", Runs: 3, Failed: 2, FailedInRow: 1, LastError: "exit status 1"}
 	f := newFake(newMember("a", eventbus.StatusAlive))

@@ -227,6 +227,15 @@ func (s *Server) status(r *http.Request) []byte {
 		}
 		values.Cluster.ErrorCounters(add)
 		s.cfg.Agent.EachTrouble(add)
+		if s.cfg.EachErrorCounter != nil {
+			s.cfg.EachErrorCounter(func(name string, n uint64) {
+				// With the other counters, the page would list failed runs twice, and the mistakes
+				// of RPC clients as problems of the cluster.
+				if name == "handler_events_dropped" {
+					add(name, n)
+				}
+			})
+		}
 		v["trouble"] = trouble
 	}
 	return encode(v)
