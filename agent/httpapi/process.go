@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"runtime/metrics"
 	"strings"
 	"time"
@@ -20,7 +21,7 @@ func processMetrics(e *Exposition) {
 		e.Gauge("process_virtual_memory_bytes", "Virtual memory size in bytes.").Sample(p.virtualBytes)
 		e.Gauge("process_open_fds", "Number of open file descriptors.").Sample(p.descriptors)
 		e.Gauge("process_max_fds", "Maximum number of open file descriptors.").Sample(p.descriptorsMax)
-		startSeconds = p.startSeconds
+		startSeconds = cmp.Or(p.startSeconds, startSeconds)
 	}
 	e.Gauge("process_start_time_seconds", "Start time of the process since unix epoch in seconds.").Sample(startSeconds)
 	// Reading these does not stop the process, unlike runtime.ReadMemStats.

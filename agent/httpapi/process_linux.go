@@ -29,7 +29,9 @@ func readProcess() (p process, ok bool) {
 	p.cpuSeconds = (field(14) + field(15)) / ticksPerSecond
 	p.virtualBytes = field(23)
 	p.residentBytes = field(24) * float64(os.Getpagesize())
-	p.startSeconds = bootSeconds() + field(22)/ticksPerSecond
+	if boot := bootSeconds(); boot > 0 {
+		p.startSeconds = boot + field(22)/ticksPerSecond
+	}
 	if list, err := os.ReadDir("/proc/self/fd"); err == nil {
 		p.descriptors = float64(len(list) - 1) // one of them reads the directory
 	}
@@ -40,7 +42,8 @@ func readProcess() (p process, ok bool) {
 	return p, true
 }
 
-// bootSeconds returns the time of the last boot.
+// bootSeconds returns the time of the last boot, or 0 if /proc/stat is hidden, as by systemd's
+// ProcSubset=pid.
 func bootSeconds() float64 {
 	stat, err := os.ReadFile("/proc/stat")
 	if err != nil {
