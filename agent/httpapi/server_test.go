@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"mime"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -258,6 +259,24 @@ func TestFilesOfThePageAreProtectedAndCached(t *testing.T) {
 		if response.StatusCode != http.StatusNotModified {
 			t.Errorf("%s: got status %d for a known version, want 304", path, response.StatusCode)
 		}
+	}
+}
+
+func TestTypesOfFilesDoNotDependOnTheHost(t *testing.T) {
+	url := serve(t, newFake(web1))
+	for _, c := range []struct{ path, extension, want string }{
+		{"/", ".html", "text/html; charset=utf-8"},
+		{"/page.css", ".css", "text/css; charset=utf-8"},
+		{"/page.js", ".js", "text/javascript; charset=utf-8"},
+		{"/openapi.json", ".json", "application/json"},
+	} {
+		old := mime.TypeByExtension(c.extension)
+		t.Cleanup(func() { _ = mime.AddExtensionType(c.extension, old) })
+		if err := mime.AddExtensionType(c.extension, "text/plain"); err != nil {
+			t.Fatal(err)
+		}
+		response, _ := request(t, "GET", url+c.path, "")
+		testutil.Want(t, "type of "+c.path, response.Header.Get("Content-Type"), c.want)
 	}
 }
 
