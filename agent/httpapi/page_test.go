@@ -458,6 +458,23 @@ func TestPageShowsWhyItCannotLoad(t *testing.T) {
 	shoot(ctx, t, "single")
 }
 
+func TestPageLoadsAgainIfThatFailsAfterMissedEvents(t *testing.T) {
+	f := newFake(cluster(5)...)
+	var failsOnce atomic.Bool
+	front := startProxy(t, serve(t, f), rejecting(func(path string) bool {
+		return path == "/v1/members" && failsOnce.Swap(false)
+	}))
+	ctx := newTab(t)
+	if err := chromedp.Do(ctx, chromedp.Navigate(front)); err != nil {
+		t.Fatal(err)
+	}
+	waitForHeading(ctx, t, "All 5 members are alive.")
+	failsOnce.Store(true)
+	f.set(cluster(10_000)...) // more changes than the history holds
+	waitForHeading(ctx, t, "200 of 10,000 members have failed")
+	testutil.Want(t, "a request was rejected", !failsOnce.Load(), true)
+}
+
 func TestEventSourceSurvivesARestartOfTheAgent(t *testing.T) {
 	f := newFake(web1)
 	ln := listen(t, reservedHost)

@@ -162,7 +162,10 @@ async function reload() {
   reloads = true;
   await sleep(Math.max(0, loadedAt + 2000 - performance.now()));
   reloads = false;
-  await load().catch(() => {}); // run notices a broken connection
+  await load().catch((error) => {
+    // The stream may still work, and does not repeat the missed events. run asks for a token.
+    if (!error.needsToken) reload();
+  });
   changed();
 }
 
