@@ -326,11 +326,17 @@ func TestPageSurvivesARestartOfTheAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitForHeading(ctx, t, "All 5 members are alive.")
+	// The agent sends its counters only every 10 s. This counter stays recent during the test.
+	waitFor(ctx, t, "a problem", `import('./cluster.js').then((m) => { window.state = m.cluster; });
+		state.trouble.set('streams_bad', 7);
+		state.growing.set('streams_bad', Infinity);
+		!document.querySelector('#attention').hidden`)
 	_ = first.Close()
 	waitForHeading(ctx, t, "No connection to this agent since ")
 	shoot(ctx, t, "disconnected")
 	serveListener(t, newFake(cluster(4)...), listen(t, ln.Addr().String()))
 	waitForHeading(ctx, t, "All 4 members are alive.")
+	waitFor(ctx, t, "no problem", "document.querySelector('#attention').hidden")
 }
 
 func TestPageShowsThatTheAgentHangs(t *testing.T) {

@@ -290,6 +290,7 @@ function receiveStatus(status) {
   if (status.started !== cluster.status?.started) {
     cluster.rates = []; // the counters of a restarted agent begin at 0
     cluster.trouble.clear();
+    cluster.growing.clear();
   }
   // Health and counters are missing if the agent is hung.
   cluster.slowSince = status.health === 0 ? null : (cluster.slowSince ?? now);
