@@ -28,7 +28,17 @@ func Target(path string) (string, error) {
 			dir, _ := filepath.Split(next)
 			link = dir + link
 		}
-		next = link
+		next = withRealDir(link)
 	}
 	return "", &fs.PathError{Op: "open", Path: path, Err: syscall.ELOOP}
+}
+
+// withRealDir resolves the directory of path, if that directory exists. Callers of Target use
+// filepath.Dir, which finds the wrong directory if ".." follows a link.
+func withRealDir(path string) string {
+	dir, name := filepath.Split(path)
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+		return filepath.Join(resolved, name)
+	}
+	return path
 }

@@ -85,16 +85,22 @@ func TestLinksToMissingFilesAreFollowed(t *testing.T) {
 		if err := os.MkdirAll(volume, 0o700); err != nil {
 			t.Fatal(err)
 		}
+		testutil.Require(t, os.Mkdir(filepath.Join(dir, "volume", "keys"), 0o700))
 		// data is itself a link, so that ".." after it leads to volume.
-		for link, target := range map[string]string{"data": volume, "link": "data/../second", "volume/second": "third"} {
+		for link, target := range map[string]string{
+			"data": volume, "link": "data/../second", "volume/second": "keys/third",
+		} {
 			if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
 				t.Fatal(err)
 			}
 		}
+		if err := CheckCreate(filepath.Join(dir, "link")); err != nil {
+			t.Errorf("CheckCreate: %v", err)
+		}
 		if err := write(filepath.Join(dir, "link"), []byte("new")); err != nil {
 			t.Fatal(err)
 		}
-		testutil.CheckFile(t, filepath.Join(dir, "volume", "third"), "new")
+		testutil.CheckFile(t, filepath.Join(dir, "volume", "keys", "third"), "new")
 		if info, err := os.Lstat(filepath.Join(dir, "link")); err != nil || info.Mode()&os.ModeSymlink == 0 {
 			t.Errorf("the link became %v, %v", info, err)
 		}
