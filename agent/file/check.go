@@ -9,10 +9,10 @@ import (
 // lacks the rights. It changes nothing, and does not check whether the file exists.
 func CheckCreate(path string) error {
 	path, err := Target(path)
-	if err == nil {
-		err = canCreate(filepath.Dir(path))
+	if err != nil {
+		return err
 	}
-	return openError(path, err)
+	return openError(path, canCreate(filepath.Dir(path)))
 }
 
 // CheckReplace returns an error if Replace cannot write the file at path. It changes nothing.

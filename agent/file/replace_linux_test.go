@@ -100,11 +100,15 @@ func TestChecksAgreeWithAttempts(t *testing.T) {
 	}
 	testutil.WriteFile(t, filepath.Join(closed, "writable"), "old")
 	testutil.WriteFile(t, filepath.Join(closed, "readable"), "old")
+	testutil.Require(t, os.Symlink("loop", filepath.Join(closed, "loop")))
 	defer os.Chmod(closed, 0o700) // so that it can be removed
 	if err := errors.Join(os.Chmod(filepath.Join(closed, "readable"), 0o400), os.Chmod(closed, 0o500)); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"new", "none/new", "closed/new", "closed/writable", "closed/readable", "closed/writable/new"} {
+	for _, name := range []string{
+		"new", "none/new", "closed/new", "closed/writable", "closed/readable",
+		"closed/writable/new", "closed/loop",
+	} {
 		path := filepath.Join(dir, name)
 		testutil.Unprivileged(t, func() {
 			check, attempt := CheckReplace(path), Replace(path, []byte("new"))
