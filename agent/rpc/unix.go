@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 
 	"serf/transport/sockerr"
 )
@@ -66,6 +67,8 @@ type unixListener struct {
 	*net.UnixListener
 	path string
 	file fs.FileInfo // when it was created; nil: unknown
+
+	removal sync.Once
 }
 
 // Accept returns a connection whose remote address identifies the process of the client.
@@ -79,9 +82,12 @@ func (l *unixListener) Accept() (net.Conn, error) {
 
 // Close removes the socket file, unless it was replaced.
 func (l *unixListener) Close() error {
-	if now, err := os.Lstat(l.path); err == nil && l.file != nil && os.SameFile(now, l.file) {
-		_ = os.Remove(l.path)
-	}
+	// After the first call, the socket of another listener can have the same inode number.
+	l.removal.Do(func() {
+		if now, err := os.Lstat(l.path); err == nil && l.file != nil && os.SameFile(now, l.file) {
+			_ = os.Remove(l.path)
+		}
+	})
 	return l.UnixListener.Close()
 }
 

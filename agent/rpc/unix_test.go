@@ -125,3 +125,22 @@ func TestCloseKeepsReplacedSocket(t *testing.T) {
 		t.Errorf("the new socket was removed: %v", err)
 	}
 }
+
+// On ext4, the new socket gets the inode number of the closed one.
+func TestSecondCloseKeepsTheNextSocket(t *testing.T) {
+	path := socketPath(t)
+	ln, err := Listen(ListenOptions{Addr: unixScheme + path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = ln.Close()
+	next, err := Listen(ListenOptions{Addr: unixScheme + path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer next.Close()
+	_ = ln.Close()
+	if _, err := os.Lstat(path); err != nil {
+		t.Errorf("the new socket was removed: %v", err)
+	}
+}
