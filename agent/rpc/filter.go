@@ -102,7 +102,7 @@ func (f filter) match(m *eventbus.Member) bool {
 }
 
 // MatchMembers returns the members that match the regular expressions name, status and tags, as in
-// "serf members". An empty expression matches everything.
+// "serf members". An empty name or status matches everything.
 func MatchMembers(ctx context.Context, members []*eventbus.Member, name, status string, tags map[string]string) ([]*eventbus.Member, error) {
 	f, err := newFilter(filterRequest{Name: name, Status: status, Tags: tags})
 	if err != nil {
