@@ -105,13 +105,16 @@ func (p *pipes) awaitEnd(read <-chan struct{}, timeout time.Duration) (isHeld bo
 	return false
 }
 
-// readToEnd reads r to its end.
+// readToEnd reads r to its end. After the deadline of r, another process reads the rest.
 func readToEnd(r *os.File, to sink) {
 	defer r.Close()
 	buffer := make([]byte, outputBytesMax)
 	for {
 		n, err := r.Read(buffer)
 		to(buffer[:n])
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			procgroup.Abandon(r)
+		}
 		if err != nil {
 			return
 		}

@@ -3,6 +3,7 @@ package handler
 import (
 	"os"
 	"sync"
+	"time"
 
 	"serf/agent/internal/procgroup"
 )
@@ -17,7 +18,7 @@ const lingerMax = 64
 type shell struct {
 	mu        sync.Mutex
 	open      map[<-chan struct{}][]*os.File // pipes by the channel that is closed at their end
-	lingering int                            // how many of them belong to runs that have ended
+	lingering map[<-chan struct{}]bool       // the keys of open whose runs have ended
 	closed    bool
 	detached  bool
 	wg        sync.WaitGroup
@@ -29,6 +30,7 @@ func (s *shell) watch(readers []*os.File, done <-chan struct{}) {
 	defer s.mu.Unlock()
 	if s.open == nil {
 		s.open = make(map[<-chan struct{}][]*os.File)
+		s.lingering = make(map[<-chan struct{}]bool)
 	}
 	s.open[done] = readers
 	if s.detached {
@@ -48,17 +50,17 @@ func (s *shell) forget(done <-chan struct{}) {
 func (s *shell) linger(done <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.lingering >= lingerMax {
+	if s.closed || len(s.lingering) >= lingerMax {
 		closeAll(s.open[done])
 		delete(s.open, done)
 		return
 	}
-	s.lingering++
+	s.lingering[done] = true
 	s.wg.Go(func() {
 		<-done
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.lingering--
+		delete(s.lingering, done)
 		delete(s.open, done)
 	})
 }
@@ -73,15 +75,31 @@ func (s *shell) detach() {
 	}
 }
 
-// close closes all pipes and keeps no further ones.
+// close closes all pipes and keeps no further ones. Another process then reads the output of
+// background processes, which would otherwise be killed when they write.
 func (s *shell) close() {
 	s.mu.Lock()
 	s.closed = true
-	for _, readers := range s.open {
-		closeAll(readers)
+	for done, readers := range s.open {
+		if s.lingering[done] && !s.detached {
+			handOverPipes(readers)
+		} else {
+			closeAll(readers)
+		}
 	}
 	s.mu.Unlock()
 	s.wg.Wait()
+}
+
+// handOverPipes makes readToEnd pass its pipes to another process. The reading must stop first,
+// because the start of that process makes a pipe blocking, and a read could then wait forever.
+func handOverPipes(readers []*os.File) {
+	for _, r := range readers {
+		err := r.SetReadDeadline(time.Now())
+		if err != nil { // pipes have no deadlines on Windows
+			_ = r.Close()
+		}
+	}
 }
 
 func closeAll(files []*os.File) {

@@ -112,3 +112,6 @@ func unread(*os.File) io.Reader { return io.MultiReader() }
 
 // Discard does nothing: a process that writes to a closed pipe gets an error, but is not killed.
 func Discard(...*os.File) {}
+
+// Abandon does nothing, like Discard.
+func Abandon(*os.File) {}
