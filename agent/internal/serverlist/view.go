@@ -28,7 +28,7 @@
 //   - With -check=NAME=none, a failed member stays while the view is doubtful. HashiCorp Serf does
 //     not say whether its view is doubtful, so if the local agent is HashiCorp Serf, that exception
 //     never applies, and failed members are removed.
-//   - Hosts keeps a failed member for a day after the agent has forgotten it.
+//   - Hosts keeps a member that a restarted agent has forgotten until a day after its failure.
 package serverlist
 
 import (
