@@ -42,7 +42,7 @@ func (r Resolver) LookupNetIP(ctx context.Context, network, host string) ([]neti
 	if len(sources) == 0 {
 		return r.plain.LookupNetIP(ctx, network, host)
 	}
-	addrs, err := r.ask(ctx, host)
+	addrs, err := r.ask(ctx, network, host)
 	if err == nil || ctx.Err() != nil {
 		return addrs, err
 	}
@@ -71,7 +71,7 @@ func (r Resolver) Dial(ctx context.Context, d net.Dialer, network, address strin
 	if splitErr != nil {
 		return nil, err
 	}
-	ips, lookupErr := r.ask(ctx, host)
+	ips, lookupErr := r.ask(ctx, "ip", host)
 	if lookupErr != nil {
 		return nil, err
 	}
@@ -121,8 +121,9 @@ func (r Resolver) runGetent(ctx context.Context, host string) ([]byte, error) {
 	return exec.CommandContext(ctx, found.Path, found.Args[1:]...).Output()
 }
 
-// ask runs getent. It fails with a *net.DNSError if no source knows host.
-func (r Resolver) ask(ctx context.Context, host string) ([]netip.Addr, error) {
+// ask runs getent. It fails with a *net.DNSError if no source knows an address of host in network,
+// which is "ip", "ip4" or "ip6".
+func (r Resolver) ask(ctx context.Context, network, host string) ([]netip.Addr, error) {
 	out, err := r.runGetent(ctx, host)
 	var addrs []netip.Addr
 	// Each address has several lines, such as "10.0.0.5  STREAM db1".
@@ -132,6 +133,9 @@ func (r Resolver) ask(ctx context.Context, host string) ([]netip.Addr, error) {
 			addrs = append(addrs, addr)
 		}
 	}
+	addrs = slices.DeleteFunc(addrs, func(a netip.Addr) bool {
+		return (network == "ip4" && a.Is6()) || (network == "ip6" && a.Is4())
+	})
 	if len(addrs) > 0 {
 		return addrs, nil
 	}

@@ -57,6 +57,24 @@ func TestLookupUsesNameServiceSwitch(t *testing.T) {
 	}
 }
 
+func TestLookupReturnsOnlyTheRequestedFamily(t *testing.T) {
+	dir := t.TempDir()
+	r := Resolver{config: filepath.Join(dir, "nsswitch.conf"), getent: filepath.Join(dir, "getent")}
+	testutil.WriteFile(t, r.config, "hosts: files myhostname\n")
+	if err := os.WriteFile(r.getent, []byte(fakeGetent), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct{ network, host, want string }{
+		{"ip4", "db1.localhost", "[127.0.0.1] <nil>"},
+		{"ip6", "db1.localhost", "[::1] <nil>"},
+		{"ip4", "printer.local", "[] lookup printer.local: no such host"},
+	} {
+		if got := fmt.Sprint(r.LookupNetIP(t.Context(), tt.network, tt.host)); got != tt.want {
+			t.Errorf("%s, %s: got %s, want %s", tt.network, tt.host, got, tt.want)
+		}
+	}
+}
+
 func TestDialUsesGetent(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
