@@ -30,7 +30,7 @@ const (
 // listener receives the queries of one address family.
 type listener struct {
 	family family
-	failed bool // the last attempt to use the family failed; used by Start and then by the poller
+	failed bool // the last attempt to use the family failed; used only by the poller
 
 	mu     sync.Mutex
 	conns  map[int]*net.UDPConn // by the index of the interface
