@@ -127,6 +127,21 @@ func TestOnlyAdmittedMembersAndAddressesAreApplied(t *testing.T) {
 	}
 }
 
+// A socket reports a link-local sender with the name of the interface.
+func TestSenderWithAZoneIsInItsAllowedNetwork(t *testing.T) {
+	s := newScene(t, 1, func(c *parttest.Config) {
+		c.Judge.CIDRsAllowed = []netip.Prefix{netip.MustParsePrefix("fe80::/112")}
+	})
+	alive := wire.AppendAlive(nil, &wire.AliveMessage{
+		Incarnation: 1, Node: name(1), Addr: netip.MustParseAddrPort("[fe80::1]:1"),
+		Versions: parttest.Info(1).Versions[:],
+	})
+	err := s.Judge.OnAlive(netip.MustParseAddrPort("[fe80::1:1%eth0]:1"), alive)
+	testutil.Want(t, "outside the network: rejected", err != nil, true)
+	testutil.Require(t, s.Judge.OnAlive(netip.MustParseAddrPort("[fe80::1%eth0]:1"), alive))
+	testutil.Want(t, "effects", s.Did(), "join m1")
+}
+
 func TestUpdateOfAKnownMemberMustBeAdmitted(t *testing.T) {
 	s := newScene(t, 3, func(c *parttest.Config) { c.Judge.Admit = func(*table.Info) error { return errors.New("no") } })
 	s.alive(1, 2, 1, func(m *wire.AliveMessage) { m.Meta = []byte("x") })
