@@ -2,6 +2,7 @@ package local_test
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
 	"serf/sim/testutil"
@@ -42,4 +43,10 @@ func TestNewAddressIsNotSentToDepartedMembers(t *testing.T) {
 	p.Table.SetStatus(4, table.Left, 1)
 	p.Announcer.SetAddr(parttest.Info(9).Addr)
 	testutil.Want(t, "effects", p.Did(), "alive to m1, alive to m2, update m0")
+}
+
+func TestNewAddressIsSentToSixteenMembers(t *testing.T) {
+	p := parttest.New(100)
+	p.Announcer.SetAddr(parttest.Info(200).Addr)
+	testutil.Want(t, "packets", strings.Count(p.Did(), "alive to"), 16)
 }
