@@ -77,6 +77,30 @@ func TestListWithoutAMergedStateHasOnlyThatFailure(t *testing.T) {
 	}
 }
 
+func TestListsThatShareAMemberHaveNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		contact := func(context.Context, []membership.JoinTarget) Result {
+			return Result{Joined: 1}
+		}
+		addrs := []string{"dns+all", "dns+all:7946"}
+		n, failures, err := newJoiner(2).Join(t.Context(), addrs, "", contact)
+		if n != 1 || len(failures) > 0 || err != nil {
+			t.Errorf("got %d, %q, %v, want 1 and no failure", n, failures, err)
+		}
+	})
+}
+
+// A seed has tried the IPv6 address of this host first. A seed has no failure of its own for that.
+func TestListFailsIfItsSharedAddressWasNotJoined(t *testing.T) {
+	l := listAttempt{
+		joinAttempt: &joinAttempt{Joiner: newJoiner(1)},
+		list:        &joinList{text: "dns+all"}, hasSelf: true, overlaps: true,
+	}
+	if err := l.failure(); !errors.Is(err, errOnlySelf) {
+		t.Errorf("got %v, want %v", err, errOnlySelf)
+	}
+}
+
 func TestSeedsPassOnlyAddressesWithoutAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		addrs := []string{"dns+all", host(9).String()}
