@@ -45,6 +45,18 @@ func TestFirstPushPullRemovesLeftMembersBeyondTheLostOnes(t *testing.T) {
 	}
 }
 
+// The alive members of a push/pull are merged before its left members.
+func TestLeftMemberIsRemovedAfterAllLostOnesHaveReturned(t *testing.T) {
+	s := newScene(1, lost(targets(1, 1030)...))
+	for i := 1; i < 1030; i++ {
+		s.Join(i, i)
+	}
+	s.run(time.Millisecond)
+	testutil.Want(t, "lost members", s.rc.Lost(), 0)
+	s.rc.AbandonLeft([]string{"m1030"})
+	testutil.Want(t, "records", s.Did(), "record gone m1030")
+}
+
 func TestLostMemberIsAbandonedOnlyOnce(t *testing.T) {
 	s := newScene(1, lost(targets(1, 2)...))
 	for range 2 {
