@@ -16,7 +16,13 @@ import (
 // an error, so finish reads the queue through a duplicate.
 func withICMP(d net.Dialer) (dialer *net.Dialer, finish func(error) error) {
 	socket := -1
+	d.FallbackDelay = -1 // otherwise the two attempts for the address :: could overlap
 	d.Control = func(network, _ string, c syscall.RawConn) error {
+		if socket >= 0 {
+			// The dialer tries again with a new socket, for example after EADDRNOTAVAIL.
+			unix.Close(socket)
+			socket = -1
+		}
 		return c.Control(func(fd uintptr) {
 			if setReceiveErrors(int(fd), 1) == nil {
 				// The result is -1 if no descriptor is left.
