@@ -54,6 +54,9 @@ func readHistory(ctx context.Context, client *rpc.Client, o Options, show func([
 			shown = len(lines)
 		}
 	}
+	if len(lines) > shown { // the log of a busy agent has no pause
+		show(withEvents(parseHistory(lines, started, time.Now()), recent))
+	}
 	_ = monitor.Stop(context.WithoutCancel(ctx))
 }
 
