@@ -57,6 +57,10 @@ func (s source) writeModule(path, directory, output string) error {
 	if err != nil {
 		return err
 	}
+	name, err := module.EscapeVersion(s.version)
+	if err != nil {
+		return err
+	}
 	target := filepath.Join(output, filepath.FromSlash(escaped), "@v")
 	if err := os.MkdirAll(target, 0o755); err != nil {
 		return err
@@ -74,9 +78,9 @@ func (s source) writeModule(path, directory, output string) error {
 		return err
 	}
 	return errors.Join(
-		os.WriteFile(filepath.Join(target, s.version+".zip"), packed.Bytes(), 0o644),
-		os.WriteFile(filepath.Join(target, s.version+".mod"), goMod, 0o644),
-		os.WriteFile(filepath.Join(target, s.version+".info"), info, 0o644),
+		os.WriteFile(filepath.Join(target, name+".zip"), packed.Bytes(), 0o644),
+		os.WriteFile(filepath.Join(target, name+".mod"), goMod, 0o644),
+		os.WriteFile(filepath.Join(target, name+".info"), info, 0o644),
 		addLine(filepath.Join(target, "list"), s.version),
 		writeImportPage(path, output))
 }
