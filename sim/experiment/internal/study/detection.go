@@ -51,6 +51,9 @@ func planDetection(s Setup) *work {
 	}
 	r.Notes = append(r.Notes, "A false failure is a member that was reported as failed although it was running or restarted soon. "+
 		"Restarts that take longer than the grace period of 3 s are reported intentionally.")
+	if len(s.Settings) > 0 { // those that are valid for lan can be invalid for wan
+		r.Notes = append(r.Notes, "This study ignores changed parameters: each case uses the defaults of its profile.")
+	}
 	return &work{jobs, func() *report.Report {
 		r.Tables = []report.Table{crashTable(r, sizes, crashes), failureTable(r, failures)}
 		return r

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"serf/sim/experiment/internal/report"
+	"serf/sim/experiment/internal/setting"
 )
 
 // detected runs a case with or without the detection of refused connections.
@@ -44,5 +45,22 @@ func TestDetectionStudyComparesOnAndOff(t *testing.T) {
 	}
 	if got := len(r.Tables[1].Rows); got != 1 {
 		t.Errorf("%d rows of false failures, want 1", got)
+	}
+}
+
+func TestDetectionStudySaysThatItIgnoresSettings(t *testing.T) {
+	c := detectionCases
+	defer func() { detectionCases = c }()
+	detectionCases = nil
+	measure := func(settings ...setting.Setting) float64 {
+		r := runStudy(t, detectionStudy, Setup{Seed: 1, Nodes: []int{30}, Runs: 4, Settings: settings})
+		if strings.Contains(strings.Join(r.Notes, " "), "ignores") != (settings != nil) {
+			t.Errorf("wrong notes with the settings %v: %q", settings, r.Notes)
+		}
+		return report.Find(r, "crash, on").Value
+	}
+	got, want := measure(setting.Setting{Name: "restart_grace", Value: "1s"}), measure()
+	if got != want {
+		t.Errorf("got %.1f s with a setting, want %.1f s as without it", got, want)
 	}
 }
