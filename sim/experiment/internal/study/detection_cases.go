@@ -129,8 +129,9 @@ func (f *falseFailures) run(ctx context.Context, c *detectionCase, seed uint64, 
 	w.Network.Loss, w.Network.Refuse, w.Network.Resend = c.loss, c.refused, c.loss > 0
 	if c.fault == nil {
 		f.Of = max(1, runs/lossRunsPerHour)
-		f.Done = true
-		return harness.Advance(ctx, w, time.Duration(f.Of)*time.Hour)
+		err = harness.Advance(ctx, w, time.Duration(f.Of)*time.Hour)
+		f.Done = err == nil
+		return err
 	}
 	p, rng := &sim.Operator{World: w}, rand.New(rand.NewPCG(seed, 1))
 	for range max(1, runs/c.victims) {

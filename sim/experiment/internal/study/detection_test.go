@@ -1,6 +1,7 @@
 package study
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -62,5 +63,27 @@ func TestDetectionStudySaysThatItIgnoresSettings(t *testing.T) {
 	got, want := measure(setting.Setting{Name: "restart_grace", Value: "1s"}), measure()
 	if got != want {
 		t.Errorf("got %.1f s with a setting, want %.1f s as without it", got, want)
+	}
+}
+
+// expiringContext is cancelled after a number of checks.
+type expiringContext struct {
+	context.Context
+	checks int
+}
+
+func (c *expiringContext) Err() error {
+	if c.checks--; c.checks < 0 {
+		return context.Canceled
+	}
+	return nil
+}
+
+func TestInterruptedLossCaseIsNotMeasured(t *testing.T) {
+	var f falseFailures
+	ctx := &expiringContext{t.Context(), 60} // one check for each simulated second
+	err := f.run(ctx, &detectionCase{nodes: 5, loss: 0.3}, 1, 200)
+	if err == nil || f.Of == 0 || f.Done {
+		t.Errorf("result %+v, error %v, want a case that has begun and is not done", f, err)
 	}
 }
