@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"serf/agent"
@@ -13,10 +14,23 @@ import (
 	"serf/transport/sockerr"
 )
 
-// fail prints why the agent does not start, and returns the exit status. The reason is the last
-// line on standard output, where scripts look for it: the log comes before it, and hints go to
-// standard error.
+// fail prints why the agent does not start, and returns the exit status. It waits for a slow reader
+// of the output, but a new signal to exit limits that wait.
 func (a *agentProcess) fail(err error) int {
+	earlier := len(a.pending)
+	// If only syslog hangs, the reason must still reach standard output, and vice versa.
+	_, _ = a.runInterruptibly(2*(flushTimeout+printTimeout), func() error {
+		a.printFailure(err)
+		return nil
+	})
+	// After a failed join, the signal also ends the wait for handlers that follows.
+	a.forceExit = a.forceExit || slices.ContainsFunc(a.pending[earlier:], isExitSignal)
+	return exitFailure
+}
+
+// printFailure prints err and closes the console. The reason is the last line on standard output,
+// where scripts look for it: the log comes before it, and hints go to standard error.
+func (a *agentProcess) printFailure(err error) {
 	a.printIgnored()
 	a.log.Release()
 	a.flushLog()
@@ -28,7 +42,6 @@ func (a *agentProcess) fail(err error) int {
 	}
 	a.flushLog() // the reason also goes to syslog
 	a.out.close()
-	return exitFailure
 }
 
 // startProblem is one reason why the agent does not start, with hints on how to fix it.

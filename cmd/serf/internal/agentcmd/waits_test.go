@@ -1,6 +1,7 @@
 package agentcmd
 
 import (
+	"errors"
 	"io"
 	"os"
 	"testing"
@@ -44,6 +45,39 @@ func TestBlockedAgentWaitsItsDefaultTimes(t *testing.T) {
 				tt.wait(&agentProcess{command: c, out: c.newConsole()}, blocked)
 				testutil.Want(t, "the wait", time.Since(began), tt.want)
 			})
+		})
+	}
+}
+
+func TestSignalEndsFailedAgentWhoseOutputIsNotRead(t *testing.T) {
+	for name, reason := range map[string]string{"reason": "Error", "hint": "Error\nhint: retry"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			unread, blocked := io.Pipe()
+			defer unread.Close()
+			c := Command{Stdout: blocked, Stderr: blocked, ShortWaits: time.Millisecond}
+			c.Getenv = func(string) string { return "" }
+			signals := make(chan os.Signal)
+			a := &agentProcess{command: c, out: c.newConsole(), signals: signals}
+			a.out.output("Starting")
+			_, err := unread.Read(make([]byte, 1)) // the rest of that write stays blocked
+			testutil.Require(t, err)
+			exited := make(chan int, 1)
+			go func() { exited <- a.fail(errors.New(reason)) }()
+			select {
+			case signals <- os.Interrupt:
+			case <-exited:
+				t.Fatal("the agent does not wait for the reader")
+			case <-testutil.HangContext(t).Done():
+				t.Fatal("the agent ignores the signal")
+			}
+			select {
+			case status := <-exited:
+				testutil.Want(t, "the exit status", status, exitFailure)
+				testutil.Want(t, "the exit is forced", a.forceExit, true)
+			case <-testutil.HangContext(t).Done():
+				t.Error("the agent does not exit")
+			}
 		})
 	}
 }
