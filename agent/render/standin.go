@@ -15,7 +15,8 @@ const standIn = "224.0.0.0:1"
 var (
 	comment = lazyRegexp(`(?m)(?:^|[\s;{}])(#.*)`)
 	// upstream matches a block, and has its directives as a group. An argument may contain ${name}.
-	upstream = regexp.MustCompile(`\bupstream\s+[^\s;{}]+\s*\{((?:[^{}]|\$\{\w+\})*)\}`)
+	// A brace after $, an opening quote or a lone ) begins no block: log_format upstream '{...}'.
+	upstream = regexp.MustCompile(`\bupstream\s+[^\s;{}]*[^\s;{}$'")]\)*['"]?\s*\{((?:[^{}]|\$\{\w+\})*)\}`)
 )
 
 // fillUpstreams adds the stand-in to each upstream of nginx that has no server, or only backups.
@@ -29,6 +30,9 @@ func fillUpstreams(text []byte, source string) []byte {
 	var filled []byte
 	copied := 0
 	for _, at := range upstream.FindAllSubmatchIndex(code, -1) {
+		if bytes.HasSuffix(code[:at[0]], []byte("$")) {
+			continue // a variable, as in: map $upstream $pool {
+		}
 		begin, end := at[2], at[3]
 		hasServer, hasInclude := readUpstream(code[begin:end])
 		// A block without actions does not depend on a list. With hash or ip_hash, even a server
