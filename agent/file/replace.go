@@ -47,6 +47,9 @@ func replace(path, sibling string, content []byte, mode fs.FileMode) error {
 	}
 	if err == nil {
 		err = inherit(sibling, path)
+		if errors.Is(err, syscall.EINVAL) && writable(path) {
+			err = fs.ErrPermission // a container cannot name an owner that it does not map
+		}
 		isNew := errors.Is(err, fs.ErrNotExist)
 		// If the file cannot be overwritten, a new owner is better than old content.
 		if isNew || (errors.Is(err, fs.ErrPermission) && !writable(path)) {

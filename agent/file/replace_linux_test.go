@@ -61,6 +61,31 @@ func TestFailedCreateKeepsExistingFile(t *testing.T) {
 	testutil.CheckFile(t, path, "old")
 }
 
+// A container without root maps only some users and groups, and cannot give a file to the others.
+func TestFileOfUnmappedGroupIsOverwritten(t *testing.T) {
+	if path := os.Getenv("SERF_TEST_FILE"); path != "" {
+		testutil.Require(t, Replace(path, []byte("new")))
+		return
+	}
+	withoutGroups := func(pattern string) *exec.Cmd {
+		child := exec.Command(os.Args[0], "-test.run="+pattern)
+		child.SysProcAttr = &syscall.SysProcAttr{
+			Cloneflags:  syscall.CLONE_NEWUSER,
+			UidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}},
+		}
+		return child
+	}
+	testutil.NeedFeature(t, "user namespaces", withoutGroups("^$").Run())
+	path := filepath.Join(t.TempDir(), "keys")
+	testutil.WriteFile(t, path, "old")
+	child := withoutGroups("^" + t.Name() + "$")
+	child.Env = append(os.Environ(), "SERF_TEST_FILE="+path)
+	if out, err := child.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	testutil.CheckFile(t, path, "new")
+}
+
 // ranInChild runs the test in a new process. In that process, it returns false instead.
 func ranInChild(t *testing.T) bool {
 	t.Helper()
