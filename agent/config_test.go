@@ -31,6 +31,20 @@ func TestStartWithoutDefaultsExplainsError(t *testing.T) {
 	})
 }
 
+func TestValidateFilesIgnoresBindWithTransport(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		cfg := w.config(1)
+		cfg.Transport, cfg.Bind = w.endpoint(1), netip.MustParseAddrPort("127.0.0.1:7946")
+		cfg.AdvertiseNetwork = netip.PrefixFrom(addr(1).Addr(), 24)
+		if err := cfg.ValidateFiles(); err != nil {
+			t.Errorf("ValidateFiles: %v", err)
+		}
+		a, err := Start(cfg)
+		testutil.Require(t, err)
+		testutil.Require(t, a.Shutdown())
+	})
+}
+
 func TestDefaultIsValid(t *testing.T) {
 	host, err := os.Hostname()
 	if err != nil {
