@@ -17,6 +17,10 @@ import (
 // user, or if it is a mount point. An existing file keeps its mode and owner, and on Linux its ACL
 // and extended attributes. A new one can be read by its owner only. Symbolic links are followed,
 // also to a file that does not exist yet.
+//
+// If this process can neither keep the owner of a file nor overwrite it, but can create files in
+// its directory, the file gets the owner and the mode of a new one. In a container that does not
+// map the owner, Replace fails instead.
 func Replace(path string, content []byte) error {
 	path, err := Target(path)
 	if err != nil {
