@@ -220,7 +220,6 @@ func UnknownVariables(environ []string) []string {
 // effect on c or probably not the intended one. It includes those of UnknownVariables.
 func (c Config) EnvWarnings(environ []string) []string {
 	var warnings []string
-	defaults := Default()
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")
 		if !strings.HasPrefix(strings.ToUpper(name), "SERF_") {
@@ -233,13 +232,23 @@ func (c Config) EnvWarnings(environ []string) []string {
 					warnings = append(warnings, "environment variable "+name+" "+mistake)
 				}
 			// Start scripts have variables of their own with such names, and pass them as flags.
-			case value != "" && k.resembles(name) && equal(k.field(&c), k.field(&defaults)):
+			case value != "" && k.resembles(name) && c.seemsUnset(k, value):
 				warnings = append(warnings, fmt.Sprintf("ignoring environment variable %s; did you mean %s?", name, k.variable()))
 			}
 		}
 	}
 	slices.Sort(warnings)
 	return append(warnings, UnknownVariables(environ)...)
+}
+
+// seemsUnset reports whether k has its default in c, so that no start script has passed value as
+// the flag of k.
+func (c Config) seemsUnset(k key, value string) bool {
+	defaults := Default()
+	if k.name == "node_name" && c.NodeName != "" && c.NodeName != value {
+		_ = defaults.SetDefaultNodeName() // without a host name, c.NodeName is not the default
+	}
+	return equal(k.field(&c), k.field(&defaults))
 }
 
 // resembles reports whether name is the variable of k in another case or without "AGENT_". Commands

@@ -143,6 +143,30 @@ func TestMistakesInVariablesCauseWarnings(t *testing.T) {
 	}
 }
 
+// The commands set the default node name before they ask for warnings.
+func TestIgnoredVariableForTheNodeNameCausesAWarning(t *testing.T) {
+	defaults := Default()
+	if err := defaults.SetDefaultNodeName(); err != nil {
+		t.Fatal(err)
+	}
+	host, other := defaults.NodeName, defaults.NodeName+"-2"
+	for _, tt := range []struct {
+		variable, nodeName string
+		warnings           int
+	}{
+		{"SERF_NODE_NAME=" + other, host, 1},
+		{"serf_agent_node_name=" + other, host, 1},
+		// A start script has passed the variable as -node.
+		{"SERF_NODE_NAME=" + other, other, 0},
+		{"SERF_NODE_NAME=" + host, host, 0},
+	} {
+		c := Default().Merge(Layer{"node_name": tt.nodeName})
+		if got := c.EnvWarnings([]string{tt.variable}); len(got) != tt.warnings {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+	}
+}
+
 func TestImpossibleJoinAddressesCauseWarnings(t *testing.T) {
 	for addr, want := range map[string]string{
 		"10.0.0.2,10.0.0.3": "several addresses", "a b": "several addresses", "a:1;b:1": "several addresses", "a:1,b:1": "several addresses",
