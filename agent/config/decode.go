@@ -99,7 +99,13 @@ func (d *decoder) object(prefix string, members map[string]any) {
 	d.problem("'%s' has invalid keys: %s", owner, strings.Join(unknown, ", "))
 	for _, name := range unknown[:min(len(unknown), hintsMax)] {
 		if k := suggestKey(prefix + name); k != "" {
-			d.hints = append(d.hints, fmt.Sprintf("unknown key '%s'; did you mean '%s'?", prefix+name, k))
+			hint := fmt.Sprintf("unknown key '%s'; did you mean '%s'?", prefix+name, k)
+			// A file cannot have the name with the dot, so the hint shows the object.
+			if object, inner, isNested := strings.Cut(k, "."); isNested && prefix == "" {
+				meant := fmt.Sprintf("{%q: {%q: ...}}", object, inner)
+				hint = fmt.Sprintf("unknown key '%s'; did you mean %s?", name, meant)
+			}
+			d.hints = append(d.hints, hint)
 		}
 	}
 	known := len(members) - len(left)

@@ -3,6 +3,7 @@ package config
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,6 +64,22 @@ func TestUnknownKeysGetASuggestion(t *testing.T) {
 	} {
 		if got := suggestKey(name); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestKeyOutsideOfItsObjectGetsAHintThatWorks(t *testing.T) {
+	for name, inner := range map[string]string{
+		"mdns.interface": "interface", "mdns_interface": "interface",
+		"mdns-disable-ipv6": "disable_ipv6",
+	} {
+		_, err := decode([]byte(`{"` + name + `": null}`))
+		advice := `{"mdns": {"` + inner + `": ...}}`
+		if err == nil || !strings.HasSuffix(err.Error(), "did you mean "+advice+"?") {
+			t.Errorf("%s: got %v, want a hint with %s", name, err, advice)
+		}
+		if _, err := decode([]byte(strings.Replace(advice, "...", "null", 1))); err != nil {
+			t.Errorf("%s: %v", advice, err)
 		}
 	}
 }
