@@ -203,6 +203,33 @@ func TestLatestEventsAreListed(t *testing.T) {
 	}
 }
 
+func TestFilterSelectsWhatAnEventHandlerGets(t *testing.T) {
+	events := []eventbus.Event{
+		{Type: eventbus.User, Name: "purge"}, {Type: eventbus.User, Name: "purge:"},
+		{Type: eventbus.Query, Name: "load"}, {Type: eventbus.MemberJoin},
+	}
+	for _, text := range []string{
+		"", "*", "user", "user:", "user:purge", "user:purge:",
+		"query:,member-join", "user,*", "*,user",
+	} {
+		ofHandler, err := eventbus.ParseFilter(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, err := parseFilter(text)
+		if err != nil {
+			t.Errorf("filter %q: %v", text, err)
+			continue
+		}
+		for _, e := range events {
+			got, want := f.match(record{kind: e.Type.String(), name: e.Name}), ofHandler.Match(e)
+			if got != want {
+				t.Errorf("filter %q, %v %q: got %v, want %v", text, e.Type, e.Name, got, want)
+			}
+		}
+	}
+}
+
 func TestTimesOfLargeClustersAreCurrent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(web1)
