@@ -34,6 +34,9 @@ func (c *conn) runDoctor(seq uint64, o doctor.Options) error {
 				return err
 			}
 		}
+		if c.ctx.Err() != nil {
+			return nil // the run was canceled, and its findings must not look complete
+		}
 		return c.sendCheck(seq, doctor.Check{}) // the end
 	})
 	return nil
