@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"sync"
 	"time"
 
@@ -164,6 +165,10 @@ func (d *openQueries) add(e *eventbus.Event) uint64 {
 	d.last++
 	d.open[d.last] = openQuery{e.QueryID(), e.Deadline}
 	now := time.Now()
+	if len(d.open) > openQueriesMax {
+		// The loop below stops at a query with a long timeout, so later ones stay after their end.
+		maps.DeleteFunc(d.open, func(_ uint64, q openQuery) bool { return q.over(now) })
+	}
 	for ; d.oldest < d.last; d.oldest++ {
 		q, ok := d.open[d.oldest]
 		if ok && !q.over(now) && len(d.open) <= openQueriesMax {

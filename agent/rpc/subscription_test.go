@@ -401,6 +401,30 @@ func TestQueriesAreRespondedToUntilTheirDeadline(t *testing.T) {
 	}
 }
 
+func TestEndedQueriesDoNotDisplaceALongOne(t *testing.T) {
+	backend := &fakeBackend{respond: func(eventbus.QueryID, []byte) error { return nil }}
+	bubble(t, ServerConfig{}, backend, func(t *testing.T, ln *pipeListener) {
+		nc, r := bubbleClient(t, ln, "10.0.0.1:1")
+		send(t, nc, streamOf(2, "query"))
+		r.header(t)
+		deliver := func(timeout time.Duration) {
+			deadline := time.Now().Add(timeout)
+			backend.publish(eventbus.Event{Type: eventbus.Query, Name: "q", Deadline: deadline})
+			r.header(t)
+			r.body(t)
+		}
+		deliver(time.Hour)
+		for range 2 * openQueriesMax {
+			deliver(3 * time.Second)
+			<-time.After(time.Second)
+		}
+		send(t, nc, requestOf("respond", 3, encode(respondRequest{ID: 1})))
+		if text := r.header(t).Error; text != "" {
+			t.Errorf("responding before the deadline: got error %q", text)
+		}
+	})
+}
+
 func TestDeliveredQueriesAreBounded(t *testing.T) {
 	var d openQueries
 	now := time.Now()
