@@ -188,7 +188,12 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 	k.expireReading(now)
 	if k.isOutdated {
 		k.reportAgent()
+		unmatched := k.unmatched
 		d := k.decide(now, k.reading.view, k.layout.usesMembers() || k.candidate.usesMembers())
+		if k.unmatched != unmatched {
+			// The lists may be the same, but accept must renew its advice about -tag.
+			k.executor.last = execution{}
+		}
 		k.checker.follow(ctx, d.targets)
 		k.verdicts.add(d.changes)
 		k.drains.observe(k.reading.view, k.checks)

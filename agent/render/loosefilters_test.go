@@ -1,6 +1,11 @@
 package render
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
 
 func TestFilterThatMatchesAPartIsLoggedOnce(t *testing.T) {
 	s := newSite(t)
@@ -47,4 +52,21 @@ func TestFilterThatMatchesNoMemberIsNamed(t *testing.T) {
 			s.awaitStatus("check -tag first: " + c.want)
 		})
 	}
+}
+
+func TestAdviceAboutAFilterFollowsTheMembers(t *testing.T) {
+	const advice = `check -tag first: no member has the tag "rack"`
+	s := newSite(t)
+	s.options.Tags = map[string]string{"rack": "r1"}
+	s.b.isDown.Store(true)
+	defer s.start()()
+	s.awaitStatus(advice)
+
+	s.b.hasAPI.Store(true) // with rack=r1
+	testutil.Eventually(t, "the status lacks the advice", func() bool {
+		status := s.status.Load().(string)
+		return strings.Contains(status, "has no server yet") && !strings.Contains(status, advice)
+	})
+	s.b.hasAPI.Store(false)
+	s.awaitStatus(advice)
 }

@@ -186,7 +186,9 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 	}
 	d.input.markInFile(r.state.InFile)
 	r.loose = reportLooseFilters(r.loose, v, r.log)
-	r.unmatched = unmatchedFilter(r.state.Tags, v.Members)
+	if v.Trusted { // any other view may lack the members that match
+		r.unmatched = unmatchedFilter(r.state.Tags, v.Members)
+	}
 	if r.layout.usesServices() {
 		r.reportUnchecked(v)
 	}
