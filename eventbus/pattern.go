@@ -2,6 +2,7 @@ package eventbus
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"regexp/syntax"
 	"strings"
@@ -33,13 +34,13 @@ func compilePattern(pattern string, costMax int) (re *regexp.Regexp, instruction
 	if err != nil {
 		return nil, 1, 0, err
 	}
-	instructions, runes = patternCost(parsed)
-	instructions += 2 // the first and the last one are always fail and match
-	if cost := instructions + runes; cost > costMax {
+	estimate, runes := patternCost(parsed)
+	estimate += 2 // the first and the last instruction are always fail and match
+	if cost := estimate + int64(runes); cost > int64(costMax) {
 		return nil, 1, 0, fmt.Errorf("too costly (%d > %d instructions)", cost, costMax)
 	}
 	re, err = regexp.Compile(pattern)
-	return re, instructions, runes, err
+	return re, int(estimate), runes, err
 }
 
 // countWide returns the number of wide character classes; see wideMax. It does not parse the
@@ -57,18 +58,19 @@ func countWide(pattern string) int {
 // patternCost returns an upper estimate of the number of instructions of re, and the number of
 // runes in its character classes, which repetitions share. The parser has already limited nesting,
 // and repetitions to a total of 1000.
-func patternCost(re *syntax.Regexp) (instructions, runes int) {
+func patternCost(re *syntax.Regexp) (instructions int64, runes int) {
 	for _, sub := range re.Sub {
 		i, r := patternCost(sub)
 		instructions, runes = instructions+i+1, runes+r
 	}
 	switch re.Op {
 	case syntax.OpLiteral:
-		instructions += len(re.Rune)
+		instructions += int64(len(re.Rune))
 	case syntax.OpCharClass:
 		runes += len(re.Rune)
 	case syntax.OpRepeat:
-		instructions *= max(1, re.Min+1, re.Max)
+		instructions *= int64(max(1, re.Min+1, re.Max))
 	}
-	return instructions + 2, runes
+	// The parser allows hundreds of nested {1}. Each doubles the estimate, which would overflow.
+	return min(instructions+2, math.MaxInt32), runes
 }

@@ -111,3 +111,15 @@ func TestOpenRepetitionsAndClassesHaveACost(t *testing.T) {
 		testutil.Want(t, pattern+" is rejected", err != nil, true)
 	}
 }
+
+// Each {1} doubles the estimated cost, which must not wrap around to a low one.
+func TestNestedRepetitionsDoNotHideTheCost(t *testing.T) {
+	pattern := strings.Repeat("x{1000}", 20)
+	for depth := range 100 {
+		_, cost, err := CompilePattern(pattern, programMax)
+		if err == nil || !strings.Contains(err.Error(), "too costly") {
+			t.Fatalf("depth %d: got cost %d and error %v", depth, cost, err)
+		}
+		pattern = "(?:" + pattern + "){1}"
+	}
+}
