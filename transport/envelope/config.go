@@ -8,7 +8,7 @@ import (
 
 // Limits. Those that are also fields of Config are their defaults.
 const (
-	// CompressBytesMin is the minimum length of data to compress. The wrapper has 16 bytes, and
+	// CompressBytesMin is the minimum length of data to compress. The wrapper has 15 bytes, and
 	// short messages such as pings never become shorter.
 	CompressBytesMin = 150
 	// PacketInflatedBytesMax is the maximum length of a decompressed packet: 64 KiB. Senders
