@@ -139,7 +139,8 @@ const (
 	DropNewest = eventbus.DropNewest
 )
 
-// FilterTypes returns a filter that matches events of the given types.
+// FilterTypes returns a filter that matches events of the given types, or all events if there are
+// no types.
 func FilterTypes(types ...EventType) Filter { return eventbus.FilterTypes(types...) }
 
 // ParseFilter parses a comma-separated filter such as "member-join,user:deploy".

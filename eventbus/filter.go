@@ -55,7 +55,8 @@ func parseTerm(text string) (term, bool) {
 	return t, !colon || !t.typ.OfMember()
 }
 
-// FilterTypes returns a Filter that matches events of the given types.
+// FilterTypes returns a Filter that matches events of the given types, or all events if there are
+// no types.
 func FilterTypes(types ...EventType) Filter {
 	f := Filter{terms: make([]term, 0, len(types))}
 	for _, t := range types {

@@ -141,7 +141,8 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// Serve serves the clients of ln, with TLS if settings is not nil, until Close.
+// Serve serves the clients of ln, with TLS if settings is not nil, until Close. Call it only
+// once: each call records the events again.
 func (s *Server) Serve(ln net.Listener, settings *tls.Config) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
