@@ -1,7 +1,9 @@
 package file
 
 import (
+	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 )
 
@@ -17,6 +19,9 @@ func CheckCreate(path string) error {
 
 // CheckReplace returns an error if Replace cannot write the file at path. It changes nothing.
 func CheckReplace(path string) error {
+	if err := checkNotDevice(path); err != nil {
+		return err
+	}
 	err := CheckCreate(path)
 	if err != nil && canWrite(path) == nil {
 		return nil // Replace overwrites the file in place
@@ -33,4 +38,13 @@ func openError(path string, err error) error {
 		err = p.Err
 	}
 	return &fs.PathError{Op: "open", Path: path, Err: err}
+}
+
+// checkNotDevice returns an error if path is a device. A process that runs as root would otherwise
+// replace /dev/null with a regular file.
+func checkNotDevice(path string) error {
+	if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeDevice != 0 {
+		return &fs.PathError{Op: "replace", Path: path, Err: errors.New("not a regular file")}
+	}
+	return nil
 }

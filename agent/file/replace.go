@@ -45,6 +45,9 @@ const privateMode = 0o600
 
 // replace replaces path by way of the temporary file sibling.
 func replace(path, sibling string, content []byte, mode fs.FileMode) error {
+	if err := checkNotDevice(path); err != nil {
+		return err
+	}
 	err := os.Remove(sibling) // left by a crash
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = writeSynced(sibling, os.O_EXCL, content)

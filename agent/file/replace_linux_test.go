@@ -86,6 +86,22 @@ func TestFileOfUnmappedGroupIsOverwritten(t *testing.T) {
 	testutil.CheckFile(t, path, "new")
 }
 
+// An agent that runs as root with release_file=/dev/null must not replace the host's null device.
+func TestDeviceIsNotReplaced(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "null")
+	testutil.NeedFeature(t, "device files", unix.Mknod(path, unix.S_IFCHR|0o666, int(unix.Mkdev(1, 3))))
+	for _, err := range []error{CheckReplace(path), Replace(path, []byte("new"))} {
+		if err == nil || !strings.Contains(err.Error(), path) {
+			t.Errorf("got the error %v, want one that names the device", err)
+		}
+	}
+	info, err := os.Stat(path)
+	testutil.Require(t, err)
+	if info.Mode()&os.ModeDevice == 0 {
+		t.Errorf("the device has become a file with the mode %v", info.Mode())
+	}
+}
+
 // ranInChild runs the test in a new process. In that process, it returns false instead.
 func ranInChild(t *testing.T) bool {
 	t.Helper()
