@@ -117,6 +117,11 @@ func TestCheckersFindViolations(t *testing.T) {
 			saw(1, 1, state(swim.Alive, 1), state(swim.Left, 1)),
 			saw(1, 1, state(swim.Alive, 1), state(swim.Suspect, 1)),
 		}},
+		{"a host suspects itself with a higher incarnation", legalTransition{}, []Sight{
+			saw(1, 2, state(swim.Alive, 1), state(swim.Suspect, 2)),
+			saw(1, 1, state(swim.Alive, 1), state(swim.Alive, 2)),
+			saw(1, 1, state(swim.Alive, 2), state(swim.Suspect, 3)),
+		}},
 		{"a member has an incarnation that it did not choose", newSelfOnlyRaises(), []Sight{
 			saw(2, 2, unknown, state(swim.Alive, 2)),
 			saw(1, 2, unknown, state(swim.Alive, 2)),

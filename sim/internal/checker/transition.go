@@ -25,8 +25,10 @@ func (legalTransition) See(s *Sight) error {
 
 func legal(was, is Known, self bool) bool {
 	switch {
+	case self && is.Status == swim.Suspect:
+		return false
 	case !was.There:
-		return is.Status != swim.Suspect || !self
+		return true
 	case !is.There:
 		return gone(was) && !self
 	case is.Incarnation > was.Incarnation:
@@ -36,7 +38,7 @@ func legal(was, is Known, self bool) bool {
 	case gone(was):
 		return false // only a higher incarnation can follow
 	}
-	return is.Status > was.Status && (!self || is.Status >= swim.Dead)
+	return is.Status > was.Status
 }
 
 // gone reports whether k is dead or has left.
