@@ -64,6 +64,7 @@ func agrees(viewer string, members []*eventbus.Member, hosts []Host, gone []even
 		if len(members) > 0 && members[0].Name == h.Name {
 			status, tags, addr = members[0].Status, members[0].Tags, members[0].Addr
 		}
+		departed := status == eventbus.StatusFailed || status == eventbus.StatusLeft
 		switch {
 		case h.stays():
 			if status != eventbus.StatusAlive {
@@ -81,7 +82,7 @@ func agrees(viewer string, members []*eventbus.Member, hosts []Host, gone []even
 			}
 		case status == eventbus.StatusNone:
 			// The host is down, and the viewer has removed it or never knew it.
-		case gone[i] != eventbus.StatusNone && gone[i] != status:
+		case departed && gone[i] != eventbus.StatusNone && gone[i] != status:
 			return fmt.Errorf("%w: %s sees %s as %v, others as %v", ErrDepartureDiffers, viewer, h.Name, status, gone[i])
 		case status == eventbus.StatusLeft && h.Left, status == eventbus.StatusFailed:
 			gone[i] = status

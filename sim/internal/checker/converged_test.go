@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -47,6 +48,33 @@ func TestOtherListIsComparedAfterASharedOne(t *testing.T) {
 		c.of = func(host int) []*membership.Member { return [][]*membership.Member{shared, shared, other}[host] }
 		if err := Converged(c); err == nil || !strings.HasPrefix(err.Error(), "c sees") {
 			t.Errorf("%s: got %v, want an error about the table of c", what, err)
+		}
+	}
+}
+
+// A trial waits longer after ErrDepartureDiffers, so no other difference may have that error.
+func TestDepartureDiffersOnlyBetweenFailedAndLeft(t *testing.T) {
+	for _, test := range []struct {
+		onA, onB eventbus.Status
+		differs  bool
+	}{
+		{eventbus.StatusFailed, eventbus.StatusLeft, true},
+		{eventbus.StatusLeft, eventbus.StatusFailed, true},
+		{eventbus.StatusFailed, eventbus.StatusAlive, false},
+		{eventbus.StatusAlive, eventbus.StatusFailed, false},
+		{eventbus.StatusLeft, eventbus.StatusAlive, false},
+		{eventbus.StatusLeft, eventbus.StatusLeaving, false},
+	} {
+		c, alive := threeHosts()
+		c.list[2].Up, c.list[2].Left = false, true
+		c.of = func(host int) []*membership.Member {
+			status := []eventbus.Status{test.onA, test.onB}[host]
+			return []*membership.Member{alive[0], alive[1], {Name: "c", Status: status}}
+		}
+		err := Converged(c)
+		if err == nil || errors.Is(err, ErrDepartureDiffers) != test.differs {
+			t.Errorf("%v and %v: got %v, want an error; ErrDepartureDiffers: %v",
+				test.onA, test.onB, err, test.differs)
 		}
 	}
 }
