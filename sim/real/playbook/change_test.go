@@ -61,6 +61,17 @@ serf_files:
 	})
 }
 
+// systemd creates /run/serf only while the agent runs.
+func TestAgentWithSocketsStarts(t *testing.T) {
+	s := newSite(t, "lb1", "web1", "web2")
+	s.write("group_vars/serf.yml", `
+serf_settings: {rpc_addr: "unix:///run/serf/serf.sock", http_addr: "unix:///run/serf/http.sock"}`)
+	s.play("")
+	s.on("web1", "systemctl stop serf; test ! -e /run/serf")
+	s.keeps("lb1 web2", func() { s.play("") })
+	s.on("web1", "serf members -strict -rpc-addr=unix:///run/serf/serf.sock")
+}
+
 func TestMistakeBreaksOnlyOneHost(t *testing.T) {
 	s := newSite(t, "lb1", "web1", "web2")
 	const service = "serf_tags: {port_ssh: 22}\nserf_settings: "

@@ -150,6 +150,8 @@ def validate(plan: Difference) -> Settings:
 
 
 def copy_of(path: str) -> str:
+    if path.startswith("///"):  # as in unix:///run/serf/serf.sock
+        return "//" + copy_of(path[2:])
     is_state = os.path.dirname(path) in ("/var/lib/serf", "/run/serf")
     return TRIAL + path if is_state or os.path.isfile(TRIAL + path) else path
 
