@@ -11,7 +11,8 @@ const (
 	// commandsMax is the maximum number of commands that wait for the event loop. Callers of
 	// further commands wait.
 	commandsMax = 64
-	// startedMax is the maximum number of commands in progress. Further commands fail with ErrBusy.
+	// startedMax is the maximum number of commands in progress. Further commands, except a leave,
+	// fail with ErrBusy.
 	startedMax = 256
 )
 
@@ -25,6 +26,11 @@ type command struct {
 	// that ends with the Done effect of tok, or with an error of begin.
 	run   func(l *loop, now time.Time) error
 	begin func(l *loop, now time.Time, tok membership.Token) error
+
+	// isLeave exempts the command from startedMax. Otherwise an application that sends much to an
+	// unreachable member could not leave, and would be reported as failed. Only one leave can be in
+	// progress.
+	isLeave bool
 }
 
 // result is the result of a command.
@@ -115,7 +121,7 @@ func (l *loop) onCommand(now time.Time, c command) {
 		l.reply(c.reply, result{err: c.run(l, now)})
 		return
 	}
-	if len(l.started) >= startedMax {
+	if len(l.started) >= startedMax && !c.isLeave {
 		l.agent.stats.commandsRejected.Add(1)
 		l.reply(c.reply, result{err: ErrBusy})
 		return

@@ -87,6 +87,27 @@ func TestStartedCommandsAreBounded(t *testing.T) {
 	})
 }
 
+func TestLeaveSucceedsAtTheLimitOfCommands(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		c := w.cluster(3)
+		// A request that waits for an unreachable member stays in progress for seconds.
+		w.isolate(3, true)
+		for range startedMax {
+			go func() { _ = c[0].Send(t.Context(), "n3", nil) }()
+		}
+		w.pass(time.Millisecond)
+		if err := c[0].Send(t.Context(), "n2", nil); !errors.Is(err, ErrBusy) {
+			t.Fatalf("another Send: got %v, want ErrBusy", err)
+		}
+		if err := c[0].Leave(t.Context()); err != nil {
+			t.Fatalf("Leave: %v", err)
+		}
+		if got := status(c[1], "n1"); got != StatusLeft {
+			t.Errorf("n2 lists n1 as %v, want left", got)
+		}
+	})
+}
+
 func TestDialedStreamsTimeOut(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.start(1)
