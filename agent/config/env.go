@@ -244,6 +244,10 @@ func (c Config) EnvWarnings(environ []string) []string {
 // seemsUnset reports whether k has its default in c, so that no start script has passed value as
 // the flag of k.
 func (c Config) seemsUnset(k key, value string) bool {
+	if k.name == "leave_timeout" { // its default depends on other keys
+		d, _ := ParseDuration(value)
+		return d != c.LeaveTimeout && c.LeaveTimeout == c.defaultLeaveTimeout()
+	}
 	defaults := Default()
 	if k.name == "node_name" && c.NodeName != "" && c.NodeName != value {
 		_ = defaults.SetDefaultNodeName() // without a host name, c.NodeName is not the default

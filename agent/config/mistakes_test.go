@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/sim/testutil"
 )
@@ -162,6 +163,28 @@ func TestIgnoredVariableForTheNodeNameCausesAWarning(t *testing.T) {
 	} {
 		c := Default().Merge(Layer{"node_name": tt.nodeName})
 		if got := c.EnvWarnings([]string{tt.variable}); len(got) != tt.warnings {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+	}
+}
+
+// The default of leave_timeout depends on the profile and on gossip_interval.
+func TestIgnoredVariableForTheLeaveTimeoutCausesAWarning(t *testing.T) {
+	for _, tt := range []struct {
+		layer    Layer
+		value    string
+		warnings int
+	}{
+		{Layer{}, "20s", 1},
+		{Layer{"profile": "wan"}, "20s", 1},
+		{Layer{"gossip_interval": time.Second}, "20s", 1},
+		// A start script has passed the variable as -leave-timeout.
+		{Layer{"profile": "wan", "leave_timeout": 20 * time.Second}, "20s", 0},
+		{Layer{"profile": "wan", "leave_timeout": 8 * time.Second}, "8s", 0},
+		{Layer{"profile": "wan", "leave_timeout": 3 * time.Second}, "3s", 0},
+	} {
+		got := Default().Merge(tt.layer).EnvWarnings([]string{"SERF_LEAVE_TIMEOUT=" + tt.value})
+		if len(got) != tt.warnings {
 			t.Errorf("%+v: got %q", tt, got)
 		}
 	}
