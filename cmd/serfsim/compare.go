@@ -52,8 +52,17 @@ func (p *program) runAndWrite(c *cli.Context, params experiment.Params, duration
 // withChanges returns params with changes such as "probe_interval=2s,loss=5%". They may be options,
 // protocol parameters, and config for an agent configuration.
 func withChanges(params experiment.Params, changes string) (experiment.Params, error) {
-	options := experiment.Parameters()
+	// A configuration replaces the profile and all settings, so it must precede the other changes.
+	var configs, others []string
 	for change := range strings.SplitSeq(changes, ",") {
+		if strings.HasPrefix(strings.TrimSpace(change), "config=") {
+			configs = append(configs, change)
+		} else {
+			others = append(others, change)
+		}
+	}
+	options := experiment.Parameters()
+	for _, change := range append(configs, others...) {
 		name, value, _ := strings.Cut(strings.TrimSpace(change), "=")
 		i := slices.IndexFunc(options, func(m experiment.Parameter) bool { return m.Name == name })
 		var err error

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -27,6 +28,26 @@ func TestComparisonSaysIfOnlyOneClusterAgrees(t *testing.T) {
 		testutil.Require(t, json.Unmarshal([]byte(text), &reports))
 		if f := reports[2].Figures[1]; f.Key != "agreement" || f.Measured() {
 			t.Errorf("%s: got %+v, want no difference of the times to agreement", options, f)
+		}
+	}
+}
+
+func TestComparedConfigDoesNotReplaceOtherChanges(t *testing.T) {
+	t.Chdir(t.TempDir())
+	testutil.Require(t, os.WriteFile("c.json", []byte(`{"gossip_nodes": 5}`), 0o600))
+	hashOfSecond := func(changes string) string {
+		args := strings.Fields("run -nodes 10 -for 30s -format json -compare " + changes + " idle")
+		_, text, _ := call(t, t.Context(), args...)
+		var reports []experiment.Report
+		testutil.Require(t, json.Unmarshal([]byte(text), &reports))
+		return reports[1].Hash
+	}
+	configOnly := hashOfSecond("config=c.json")
+	for _, change := range []string{"probe_interval=5s", "profile=wan"} {
+		before, after := hashOfSecond(change+",config=c.json"), hashOfSecond("config=c.json,"+change)
+		if before != after || before == configOnly {
+			t.Errorf("%s: hash %s before config, %s after it, %s without the change",
+				change, before, after, configOnly)
 		}
 	}
 }
