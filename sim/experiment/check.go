@@ -55,7 +55,7 @@ func (p *Params) Check() error {
 	}
 	for i := range p.Faults {
 		t := &p.Faults[i]
-		if n := p.candidates(t); t.Portion == 0 && t.Hosts > n {
+		if n := p.candidates(t); t.Portion == 0 && !t.noHosts && t.Hosts > n {
 			return fmt.Errorf("faults: %v hosts=%d: there are only %d members to choose from", t.Kind, t.Hosts, n)
 		}
 		if p.For > 0 && t.At >= p.For {

@@ -96,3 +96,11 @@ func TestOldCrashesAndReconnectsAreOutdated(t *testing.T) {
 		}
 	}
 }
+
+func TestOldFaultsOfZeroPercentAreOutdated(t *testing.T) {
+	const text = `{"scenario": "faults", "seeds": "1..2", "nodes": 3, "for": "2s", "faults": "kill hosts=0%"}`
+	notes, _ := resumedNotes(t, text, `"revision":276`, `"revision":20`)
+	if !strings.Contains(notes, "come from a version") {
+		t.Errorf("notes %q, want a warning", notes)
+	}
+}
