@@ -55,6 +55,10 @@ func newCalls(cfg *Config) *app.Calls {
 // [ErrNoReceiver], if no connection could be made, and for [ErrBusy] if 32 messages already wait
 // for that application. After all other errors, such as a timeout, a closed connection or a panic,
 // the message may have been processed, or may still be.
+//
+// An agent runs at most 256 calls of Send and other commands concurrently, for all members
+// together. Further calls fail with [ErrBusy] and [ErrNotDelivered]. Limit the calls for each
+// member, because an unreachable member can otherwise block the messages to all others.
 func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
 	payload = bytes.Clone(payload)
 	var decided atomic.Bool // by the event loop when it sends, or by the caller when it gives up
