@@ -104,3 +104,18 @@ func TestOldFaultsOfZeroPercentAreOutdated(t *testing.T) {
 		t.Errorf("notes %q, want a warning", notes)
 	}
 }
+
+func TestOldResultsOfOverlappingFaultsAreOutdated(t *testing.T) {
+	for _, c := range []struct{ options, revision, old string }{
+		{`"query", "faults": "query at=1s"`, `,"revision":512`, ""},
+		{`"idle", "faults": "slow every=1s"`, `,"revision":512`, ""},
+		{`"idle", "faults": "crash; kill at=1s"`, `"revision":520`, `"revision":8`},
+		{`"idle", "faults": "lossy hosts=0%"`, `"revision":768`, `"revision":256`},
+	} {
+		text := `{"seeds": "1..2", "nodes": 3, "for": "2s", "scenario": ` + c.options + `}`
+		notes, _ := resumedNotes(t, text, c.revision, c.old)
+		if !strings.Contains(notes, "come from a version") {
+			t.Errorf("%s: notes %q, want a warning", c.options, notes)
+		}
+	}
+}
