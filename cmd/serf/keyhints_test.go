@@ -50,7 +50,7 @@ func TestRotationWarnsIfTheAgentCannotCheck(t *testing.T) {
 func TestRotationWarnsOfAnEarlierRelease(t *testing.T) {
 	for build, warns := range map[string]bool{
 		"0.11.0-dev.20260102+gabcdef0": true, "0.11.0-dev.20260102030405+gabcdef0": false,
-		version: false, "1.0.0": false, "": false,
+		version: false, "1.0.0-dev.20270102030405+gabcdef0": false, "1.0.0": false, "": false,
 	} {
 		cfg := withView(agent.ViewJoined)
 		cfg.Build = build

@@ -10,8 +10,9 @@ import (
 	"serf/membership"
 )
 
-// devVersion is the version of a build without a tag.
-const devVersion = "0.11.0-dev"
+// devVersion is the version of a build without a tag. It must sort above HashiCorp Serf's versions,
+// because apt would otherwise replace our package with Debian's package of the same name.
+const devVersion = "1.0.0-dev"
 
 // version is the version of this program, without a leading "v". The linker can set it:
 // -ldflags "-X main.version=1.2.3". Otherwise it is the one that the go command recorded.

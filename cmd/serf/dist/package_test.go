@@ -251,9 +251,11 @@ func TestUnitRestartsReplacementButNotReplacedHost(t *testing.T) {
 	awaitWeb("127.0.0.6")
 }
 
-// Both of these packages have only the day in their version.
+// The first two packages have only the day in their version. The third is the last before 1.0.0.
 func TestPackageIsNewerThanEarlierReleases(t *testing.T) {
-	for _, earlier := range []string{"0.11.0~dev.20261226+gd4241bfd", "0.11.0~dev.20261226+g5eaf7993"} {
+	for _, earlier := range []string{
+		"0.11.0~dev.20261226+gd4241bfd", "0.11.0~dev.20261226+g5eaf7993", "0.11.0~dev.20270103162023+g918c064d",
+	} {
 		const compare = `v=$(dpkg-deb --field "$0" Version); echo "$v"; dpkg --compare-versions "$v" gt "$1"`
 		if out, err := exec.Command("sh", "-ec", compare, packageFile(t), earlier).CombinedOutput(); err != nil {
 			t.Errorf("got version %s (%v), want one above %s", out, err, earlier)
