@@ -16,7 +16,8 @@ func packCheckout(t *testing.T) string {
 	t.Helper()
 	checkout := filepath.Join(t.TempDir(), "checkout.tar")
 	if out, err := exec.Command("tar", "-C", "../../..", "-cf", checkout,
-		"Makefile", "LICENSE", "docs", "cmd/serf/dist", "bin/serf").CombinedOutput(); err != nil {
+		"Makefile", "LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md",
+		"docs", "cmd/serf/dist", "bin/serf").CombinedOutput(); err != nil {
 		t.Fatalf("packing the checkout: %v\n%s", err, out)
 	}
 	return checkout
