@@ -42,10 +42,7 @@ func without(entries, others []string) []string {
 
 // check returns an error unless d is exactly what wrongResults lists for the test.
 func (d difference) check(t *testing.T) error {
-	var want difference
-	if *releaseCommit == lastRelease {
-		want = wrongResults[t.Name()]
-	}
+	want := wrongResults[*releaseCommit][t.Name()]
 	if slices.Equal(d.lost, want.lost) && slices.Equal(d.added, want.added) {
 		return nil
 	}

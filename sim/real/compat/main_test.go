@@ -18,13 +18,16 @@ import (
 const root = "../../.."
 
 var (
-	releaseCommit = flag.String("release", lastRelease, "commit to compare with")
+	releaseCommit = flag.String("release", "", "commit to compare with (default: the last release)")
 	// released is the path of the program of releaseCommit.
 	released string
 )
 
 func TestMain(m *testing.M) {
 	process.Suite{Parallel: 24}.Main(func() int {
+		if *releaseCommit == "" {
+			*releaseCommit = lastRelease(root)
+		}
 		dir, err := os.MkdirTemp("", "serf-release-")
 		if err == nil {
 			defer os.RemoveAll(dir)
@@ -56,12 +59,31 @@ func build(commit, dir string) (string, error) {
 	return filepath.Join(dir, "bin", "serf"), nil
 }
 
-func TestLastReleaseIsThatOfTheManual(t *testing.T) {
+func TestLastUntaggedReleaseIsThatOfTheManual(t *testing.T) {
 	page, err := os.ReadFile(root + "/docs/reference/upgrade.md")
 	testutil.Require(t, err)
 	newest := regexp.MustCompile("\\| `([0-9a-f]{7,})` \\|").FindSubmatch(page)
 	if newest == nil {
 		t.Fatal("docs/reference/upgrade.md has no table of commits")
 	}
-	testutil.Want(t, "lastRelease", lastRelease, string(newest[1]))
+	testutil.Want(t, "lastUntagged", lastUntagged, string(newest[1]))
+}
+
+func TestLastReleaseFollowsTheTags(t *testing.T) {
+	dir := t.TempDir()
+	const commit = "git commit -q --allow-empty -m change; "
+	for _, tt := range []struct{ change, want string }{
+		{"git init -q; git config user.name a; git config user.email a@example.com; " + commit + "git tag other", lastUntagged},
+		// As after "make module", the module's tag is on no branch.
+		{"git tag source/v1.0.0; git tag v1.0.0 $(git commit-tree -p HEAD -m release HEAD:)", "source/v1.0.0"},
+		{commit, "source/v1.0.0"},
+		{"git tag v1.1.0; " + commit, "v1.1.0"},
+	} {
+		cmd := exec.Command("sh", "-ec", tt.change)
+		cmd.Dir = dir
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", tt.change, err, out)
+		}
+		testutil.Want(t, "the last release after "+tt.change, lastRelease(dir), tt.want)
+	}
 }

@@ -2,9 +2,28 @@
 
 package compat
 
-// lastRelease is the commit in the first row of the table in docs/reference/upgrade.md.
-const lastRelease = "07449c5d"
+import (
+	"os/exec"
+	"strings"
+)
 
-// wrongResults has, by test, the entries of lastRelease that the working tree corrects. Any other
-// difference is a break. Empty it when lastRelease changes.
-var wrongResults = map[string]difference{}
+// lastUntagged is the last release before 1.0.0, in the first row of the table in
+// docs/reference/upgrade.md. Later releases have tags.
+const lastUntagged = "918c064d"
+
+// wrongResults has, by release and test, the entries that the working tree corrects. Any other
+// difference is a break. A release is named as lastRelease returns it, such as "source/v1.0.0".
+var wrongResults = map[string]map[string]difference{
+	lastUntagged: {},
+}
+
+// lastRelease returns the last version tag in the history of the repository in dir, or lastUntagged
+// if git finds none. Publishing a version therefore needs no change here.
+func lastRelease(dir string) string {
+	tag, err := exec.Command("git", "-C", dir, "describe", "--tags", "--abbrev=0",
+		"--match=v[0-9]*", "--match=source/v[0-9]*").Output()
+	if err != nil {
+		return lastUntagged
+	}
+	return strings.TrimSpace(string(tag))
+}
