@@ -158,7 +158,9 @@ func TestGuideLocksAHostOutOfAMixedCluster(t *testing.T) {
 	s.on(all, "systemctl start serf")
 	s.awaitAlive("lb1", all)
 
-	cautions, _, _ := strings.Cut(s.lockOutSection(), "\n1. ")
+	s.wants(s.lockOutSection(), "reference/differences.md#mixed-clusters")
+	_, cautions, _ := strings.Cut(read(t, "docs/reference/differences.md"), "#if-a-host-is-broken-into)")
+	cautions, _, _ = strings.Cut(cautions, "\n\n")
 	s.wants(cautions, "keep `encrypt_key`", "do not write `keys.json`", "`snapshot_path`", `["NEW_KEY"]`)
 	s.on("lb1", "rm /etc/serf/secret.json")
 	s.put("lb1 web1", "/etc/serf/keys.json", s.block("keys.md", "write `/etc/serf/keys.json`"))
