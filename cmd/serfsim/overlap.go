@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// This file keeps a command from overwriting its own input or results. "sweep -to r -out r" would
-// otherwise replace the results of hours by their page.
+// This file keeps a command from overwriting its own input or results, or the results of any sweep.
+// "sweep -to r -out r" would otherwise replace the results of hours by their page.
 
 // usedFile is a file that a command reads or writes.
 type usedFile struct {
@@ -78,19 +79,42 @@ func (f usedFile) overwrites(other usedFile) bool {
 	return isStored && !(f.appended && other.appended)
 }
 
-// checkOverlap returns an error if an output of the command is also an input or another output.
+// resultsPrefix is how the results of every sweep begin.
+const resultsPrefix = `{"sweep":{`
+
+// replacesResults reports whether f is a page, trace or chart that would replace the results of a
+// sweep. The file of -to is meant for results: sweep resumes them, and merge renews them.
+func (f usedFile) replacesResults() bool {
+	if f.role == "-to" || f.appended || f.info == nil || !f.info.Mode().IsRegular() {
+		return false
+	}
+	old, err := os.Open(f.path)
+	if err != nil {
+		return false
+	}
+	defer old.Close()
+	head := make([]byte, len(resultsPrefix))
+	_, err = io.ReadFull(old, head)
+	return err == nil && string(head) == resultsPrefix
+}
+
+// checkOverlap returns an error if an output of the command is also an input or another output, or
+// holds the results of a sweep.
 func (p *program) checkOverlap(c *cli.Context, charts ...chartFile) error {
 	var used []usedFile
 	for _, input := range p.inputs {
 		used = append(used, p.locateInput(input))
 	}
 	check := func(output usedFile) error {
-		i := slices.IndexFunc(used, output.overwrites)
-		if i < 0 {
-			return nil
+		if i := slices.IndexFunc(used, output.overwrites); i >= 0 {
+			return badUsage(c, "%s %q would overwrite %s %q; choose another name",
+				output.role, output.path, used[i].role, used[i].path)
 		}
-		return badUsage(c, "%s %q would overwrite %s %q; choose another name",
-			output.role, output.path, used[i].role, used[i].path)
+		if output.replacesResults() {
+			return badUsage(c, "%s %q would overwrite the results of a sweep; "+
+				"choose another name, or remove the file", output.role, output.path)
+		}
+		return nil
 	}
 	for _, flag := range []string{"to", "trace", "figures", "out"} {
 		if c.String(flag) == "" {

@@ -132,3 +132,46 @@ func TestChartDoesNotOverwriteResults(t *testing.T) {
 	files := regularFiles(t)
 	testutil.Want(t, "results are kept", files[chart] == files["results"], true)
 }
+
+func TestCommandsDoNotOverwriteAnotherSweepsResults(t *testing.T) {
+	const chart = "crash-first_report.csv"
+	for _, line := range []string{
+		"sweep -to new -out results sweep.json",
+		"sweep -to new -out to-results sweep.json",
+		"merge -to new -out " + chart + " conf/copy",
+		"run -nodes 3 -out results form",
+		"run -nodes 3 -trace results form",
+		"run -nodes 3 -for 1s -figures . crash",
+		"plan -nodes 3 -for 1s -out results",
+		"study -nodes 8 -runs 1 -out results storm",
+		"swarm -seeds 1 -nodes 3 -out results",
+		"swarm -seeds 1 -nodes 3 -trace results",
+	} {
+		t.Run(line, func(t *testing.T) {
+			enterFolderWithResults(t)
+			results := []byte(regularFiles(t)["results"])
+			testutil.Require(t, os.WriteFile(chart, results, 0o600))
+			testutil.Require(t, os.WriteFile("conf/copy", results, 0o600))
+			before := regularFiles(t)
+			status, _, stderr := runWithOpenFiles(t, line)
+			if status != statusUsage || !strings.Contains(stderr, "the results of a sweep") {
+				t.Errorf("status %d, error %q; want an error", status, stderr)
+			}
+			testutil.Want(t, "files are unchanged", maps.Equal(regularFiles(t), before), true)
+		})
+	}
+}
+
+func TestCommandsCanReplaceTheirEarlierOutput(t *testing.T) {
+	for _, line := range []string{
+		"sweep -to new -out page -figures charts sweep.json",
+		"merge -to new -out page -figures charts results",
+		"run -nodes 3 -trace new -out page -figures charts form",
+	} {
+		enterFolderWithResults(t)
+		for range 2 {
+			status, _, stderr := runWithOpenFiles(t, line)
+			testutil.Want(t, line+": status: "+stderr, status, 0)
+		}
+	}
+}
