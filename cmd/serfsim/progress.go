@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,9 @@ const progressInterval = 200 * time.Millisecond
 
 // barWidth is the width of the progress bar in characters.
 const barWidth = 24
+
+// columnsDefault is the assumed width of a terminal that does not report its own.
+const columnsDefault = 80
 
 // progress shows the progress and the remaining time of a run on one line of a terminal. It writes
 // nothing to other outputs.
@@ -40,7 +44,17 @@ func (p *progress) show(now experiment.Progress) {
 		return
 	}
 	p.shown, p.dirty = t, true
-	fmt.Fprintf(p.w, "\r\x1b[K%s", progressLine(now, t.Sub(p.began)))
+	// Only the last row of a wrapped line could be erased, so each update would leave a row behind.
+	// Some terminals wrap as soon as the last column is filled.
+	fmt.Fprintf(p.w, "\r\x1b[K%.*s", p.columns()-1, progressLine(now, t.Sub(p.began)))
+}
+
+// columns returns the current width of the terminal.
+func (p *progress) columns() int {
+	if f, ok := p.w.(*os.File); ok {
+		return cmp.Or(terminalColumns(f), columnsDefault)
+	}
+	return columnsDefault
 }
 
 // clear removes the line.
