@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -48,6 +49,28 @@ func TestComparedConfigDoesNotReplaceOtherChanges(t *testing.T) {
 		if before != after || before == configOnly {
 			t.Errorf("%s: hash %s before config, %s after it, %s without the change",
 				change, before, after, configOnly)
+		}
+	}
+}
+
+func TestComparisonShowsTheFiguresOfBothClusters(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, options := range []string{"-compare faults=kill", "-faults kill -compare faults="} {
+		args := strings.Fields("run -nodes 5 -for 20s -out page " + options)
+		_, text, _ := call(t, t.Context(), append(args, "faults")...)
+		page, err := os.ReadFile("page")
+		testutil.Require(t, err)
+		_, data, _ := call(t, t.Context(), append(args, "-format", "json", "faults")...)
+		var reports []experiment.Report
+		testutil.Require(t, json.Unmarshal([]byte(data), &reports))
+		if len(reports[0].Figures) == len(reports[1].Figures) {
+			t.Fatalf("%s: want a figure that only one cluster has", options)
+		}
+		for _, f := range append(reports[0].Figures, reports[1].Figures...) {
+			start := fmt.Sprintf("%.35s", f.Label()) // the text wraps long labels
+			if !strings.Contains(text, start) || !strings.Contains(string(page), start) {
+				t.Errorf("%s: %q is missing from the page or from\n%s", options, f.Label(), text)
+			}
 		}
 	}
 }

@@ -95,6 +95,11 @@ func writeComparison(w io.Writer, a, b, d *Report) {
 		}
 		rows = append(rows, row)
 	}
+	for k := range b.Figures {
+		if f := &b.Figures[k]; a.counterpart(b, k) < 0 {
+			rows = append(rows, []string{f.Label(), "", f.amount()})
+		}
+	}
 	WriteColumns(w, rows)
 	for _, r := range []*Report{a, b} {
 		for _, note := range r.Notes {
