@@ -54,3 +54,22 @@ func TestRunsWithAndWithoutFaultsShareAChart(t *testing.T) {
 		t.Errorf("%+v, want one chart that is not about healthy members", charts)
 	}
 }
+
+func TestCSVOfASweepNamesItsStatistic(t *testing.T) {
+	results := runSweep(t, `{"scenario": "crash", "seeds": "1..2", "nodes": [3, 4], "for": "10m"}`)
+	overview, _, err := Summarize(bytes.NewReader(results))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := make(map[string]string)
+	for _, c := range Charts(overview) {
+		files[c.FileKey()] = c.CSV(nil)
+	}
+	for key, want := range map[string]string{
+		"first_report": "mean", "first_report_p90": "90th percentile",
+	} {
+		if !strings.Contains(files[key], "\nseries,x,y,low,high\n"+want+",3,") {
+			t.Errorf("%s: want the series %q in\n%s", key, want, files[key])
+		}
+	}
+}

@@ -33,7 +33,7 @@ const (
 	Count               // the number of samples per seed, with a further figure for the sum
 )
 
-// label names the statistic on the axis of a chart.
+// label names the statistic in a chart.
 func (s Statistic) label() string {
 	if s == NineInTen {
 		return "90th percentile"
