@@ -24,6 +24,8 @@ func (s *Server) doctor(w http.ResponseWriter, r *http.Request) error {
 	if err := o.Validate(); err != nil {
 		return badRequest("%v", err)
 	}
+	r, stop := whileConnected(r)
+	defer stop()
 	started := time.Now()
 	checks, err := s.cfg.Doctor.Start(r.Context(), o)
 	if errors.Is(err, doctor.ErrRunning) {

@@ -46,6 +46,8 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer q.Close()
 	s.log(r, "query %q sent", params.Name)
+	r, stop := whileConnected(r)
+	defer stop()
 	if strings.Contains(r.Header.Get("Accept"), "text/event-stream") {
 		streamQuery(newEventWriter(w), r, q, start)
 		return nil
