@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // ask starts a query on the host.
@@ -280,5 +281,37 @@ func TestConcurrentQueriesAreIndependent(t *testing.T) {
 	})
 	for _, h := range w.hosts {
 		h.checkAnswers(1, answersOf(true, "n0", "n1", "n2", "n3", "n4"))
+	}
+}
+
+func TestLargeResponseArrivesOrIsCounted(t *testing.T) {
+	for _, test := range []struct {
+		limit, size     int
+		blocksTCP       bool
+		arrives, unsent int
+	}{
+		{limit: 1024, size: 20_000, arrives: 1},
+		{limit: 1024, size: 20_000, blocksTCP: true, unsent: 1},
+		{limit: 8000, size: 2000, arrives: 1},
+		{limit: 8000, size: 2000, blocksTCP: true, unsent: 1},
+		{limit: 100_000, size: 90_000, arrives: 1},
+	} {
+		w := newWorld(t, 50, 2, func(c *Config) { c.QueryResponseSizeLimit = test.limit })
+		w.joinAll()
+		w.rewrite = func(_, _ *host, m []byte) []byte { // the network drops fragments
+			if len(m) > 1500 {
+				return nil
+			}
+			return m
+		}
+		sender, h := w.hosts[0], w.hosts[1]
+		sender.firewalled = test.blocksTCP
+		sender.ask(1, QueryParams{Name: "who", Timeout: 5 * time.Second})
+		w.run(time.Second)
+		testutil.Require(t, h.Respond(w.now, h.queries[0].QueryID(), make([]byte, test.size)))
+		h.drain()
+		w.run(time.Minute)
+		testutil.Want(t, fmt.Sprintf("%+v: responses", test), len(sender.answers[1]), test.arrives)
+		testutil.Want(t, fmt.Sprintf("%+v: counted", test), h.errorCounters()["answers_unsent"], uint64(test.unsent))
 	}
 }

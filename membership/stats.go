@@ -71,7 +71,7 @@ type Counters struct {
 	FetchFailures    uint64 // fetches without a reply
 	Repairs          uint64 // comparisons and push/pulls started because digests differed
 	SendsDropped     uint64 // unicasts dropped because too many were waiting
-	SendsFailed      uint64 // unicasts that were too large, or had no free stream
+	SendsFailed      uint64 // unicasts that were too large, had no free stream, or whose stream failed
 	QueryUnknown     uint64 // internal queries with an unknown name
 
 	LTimeRefused      uint64 // Lamport times rejected because they were too far ahead

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"serf/membership/internal/env"
+	"serf/swim"
 )
 
 // unicastsMax is the maximum number of queued unicasts. They are sent by the next Flush,
@@ -92,7 +93,7 @@ func (g *Sender) flush(now time.Time) (held []byte) {
 		case u.message == nil:
 			err = g.node.Ping(now, u.name, u.to)
 		case u.stream:
-			_, err = g.node.SendUserStream(now, u.to, u.message)
+			err = g.sendStream(now, u.to, u.message)
 		default:
 			err = g.node.SendUser(now, u.to, u.message)
 		}
@@ -102,4 +103,26 @@ func (g *Sender) flush(now time.Time) (held []byte) {
 	}
 	g.unicasts, g.flushed, g.waiting = slices.Delete(g.unicasts, g.waiting, len(g.unicasts)), 0, 0
 	return nil
+}
+
+func (g *Sender) sendStream(now time.Time, to netip.AddrPort, m []byte) error {
+	x, err := g.node.SendUserStream(now, to, m)
+	if err == nil {
+		g.streams = append(g.streams, x)
+	}
+	return err
+}
+
+// OnExchange reports whether e is the end of a unicast's stream, and counts its failure. If a
+// firewall blocks TCP to the sender of a query, nothing else shows that large responses are lost.
+func (g *Sender) OnExchange(e *swim.Event) bool {
+	i := slices.Index(g.streams, e.Exchange)
+	if i < 0 {
+		return false
+	}
+	g.streams = slices.Delete(g.streams, i, i+1)
+	if e.Err != nil {
+		g.env.Stats.SendsFailed++
+	}
+	return true
 }
