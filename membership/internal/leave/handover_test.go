@@ -92,6 +92,14 @@ func TestHandoverWaitsLongerAfterAnAckButNotBeyondTheDeadline(t *testing.T) {
 	}
 }
 
+func TestFasterGossipLeavesTimeForTheFirstAck(t *testing.T) {
+	s := leaveAfterAnOutage(2)
+	s.Settings.GossipInterval = 20 * ms
+	delete(s.Node.Members, "m1") // it has failed too long ago to get gossip
+	s.run(time.Minute)
+	s.wantTimes(t, "leave", 400*ms)
+}
+
 func TestHandoverKeepsItsFirstPeerThatStays(t *testing.T) {
 	s := leaveAfterAnOutage(4)
 	s.run(0)

@@ -69,6 +69,10 @@ type handoverLimits struct {
 // that has failed long ago. It is short, because such a member is usually still down.
 const firstAckRounds = 4
 
+// firstAckWaitMin is the minimum of that wait. Faster gossip does not shorten a round trip, so a
+// leave would otherwise give up the events of an outage while the ack is on its way.
+const firstAckWaitMin = 400 * time.Millisecond
+
 // pendingEventsInterval is how often a leaving member checks whether its user events have been
 // sent.
 const pendingEventsInterval = 100 * time.Millisecond
@@ -202,7 +206,7 @@ func (l *Leaver) awaitsEventsUntil() (until, endBy int64) {
 		return until, env.Never
 	case l.events.Pending() == 0 && l.handover.isPending():
 		if !l.handover.hasAck && !l.gossip.HasTarget() {
-			until = min(until, l.startedAt+firstAckRounds*int64(l.cfg.GossipInterval))
+			until = min(until, l.startedAt+int64(max(firstAckRounds*l.cfg.GossipInterval, firstAckWaitMin)))
 		}
 	case l.events.Pending() == 0 && l.gossip.InFlight(spread.Events) == 0:
 		return 0, env.Never
