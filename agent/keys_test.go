@@ -172,3 +172,19 @@ func TestKeyOperationsAreLoggedByAllMembers(t *testing.T) {
 		}
 	})
 }
+
+func TestAgentsThatShareAKeyringFileRotateTheirKey(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "keyring")
+	withWorld(t, func(t *testing.T, w *world) {
+		a := w.cluster(3, func(c *Config) { c.Keyring, c.KeyringFile = testKeyring(t, 'a'), path })[0]
+		old := key64('a')
+		for _, key := range []string{key64('b'), key64('c'), key64('d'), key64('e'), key64('f')} {
+			_, installErr := a.InstallKey(t.Context(), key)
+			_, useErr := a.UseKey(t.Context(), key)
+			_, removeErr := a.RemoveKey(t.Context(), old)
+			testutil.Require(t, errors.Join(installErr, useErr, removeErr))
+			testutil.CheckFile(t, path, "[\n  \""+key+"\"\n]")
+			old = key
+		}
+	})
+}

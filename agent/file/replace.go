@@ -8,7 +8,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
+	"time"
 )
 
 // Replace makes content the content of a file. After a crash the file has either its old content or
@@ -16,7 +18,7 @@ import (
 // overwritten instead if no other file can be created in its directory, if it belongs to another
 // user, or if it is a mount point. An existing file keeps its mode and owner, and on Linux its ACL
 // and extended attributes. A new one can be read by its owner only. Symbolic links are followed,
-// also to a file that does not exist yet.
+// also to a file that does not exist yet. Several processes may replace a file concurrently.
 //
 // If this process can neither keep the owner of a file nor overwrite it, but can create files in
 // its directory, the file gets the owner and the mode of a new one. In a container that does not
@@ -43,57 +45,70 @@ func ReplaceWithMode(path string, content []byte, mode fs.FileMode) error {
 // privateMode is the mode with which files are created.
 const privateMode = 0o600
 
-// replace replaces path by way of the temporary file sibling.
-func replace(path, sibling string, content []byte, mode fs.FileMode) error {
+// replace replaces path by way of a temporary file whose name begins with stem.
+func replace(path, stem string, content []byte, mode fs.FileMode) error {
 	if err := checkNotDevice(path); err != nil {
 		return err
 	}
-	err := os.Remove(sibling) // left by a crash
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = writeSynced(sibling, os.O_EXCL, content)
-	}
-	if err == nil {
-		err = inherit(sibling, path)
-		if errors.Is(err, syscall.EINVAL) && writable(path) {
-			err = fs.ErrPermission // a container cannot name an owner that it does not map
+	err := withTemporary(stem, content, func(temporary string) error {
+		if err := imitate(temporary, path, mode); err != nil {
+			return err
 		}
-		isNew := errors.Is(err, fs.ErrNotExist)
-		// If the file cannot be overwritten, a new owner is better than old content.
-		if isNew || (errors.Is(err, fs.ErrPermission) && !writable(path)) {
-			// The mode comes last, or other users could open the new content of a private file.
-			err = widen(sibling, mode)
-		}
-	}
-	if err == nil {
-		err = os.Rename(sibling, path)
-	}
+		return os.Rename(temporary, path)
+	})
 	switch {
 	case err == nil:
 		return SyncDir(filepath.Dir(path))
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EBUSY):
-		_ = os.Remove(sibling)
 		return overwrite(path, content)
 	}
-	_ = os.Remove(sibling)
+	return err
+}
+
+// imitate prepares a temporary file to replace path. mode is that of a new file.
+func imitate(temporary, path string, mode fs.FileMode) error {
+	err := inherit(temporary, path)
+	if errors.Is(err, syscall.EINVAL) && writable(path) {
+		return fs.ErrPermission // a container cannot name an owner that it does not map
+	}
+	isNew := errors.Is(err, fs.ErrNotExist)
+	// If the file cannot be overwritten, a new owner is better than old content.
+	if isNew || (errors.Is(err, fs.ErrPermission) && !writable(path)) {
+		// The mode comes last, or other users could open the new content of a private file.
+		return widen(temporary, mode)
+	}
 	return err
 }
 
 // Create creates a file that only its owner can read. It fails if the file exists. After an error
-// there is no new file. Symbolic links are followed like in Replace.
+// there is no new file. Symbolic links are followed like in Replace. The file appears with all of
+// its content, unless its file system has no hard links.
 func Create(path string, content []byte) error {
 	path, err := Target(path)
 	if err != nil {
 		return err
 	}
-	err = writeSynced(path, os.O_EXCL, content)
-	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op == "open" {
-		return err // a file at path is not from this call
-	}
-	if err == nil {
-		// After a loss of power, an agent could otherwise lack the keyring file that it needs.
-		err = SyncDir(filepath.Dir(path))
+	err = withTemporary(path+".tmp", content, func(temporary string) error { return os.Link(temporary, path) })
+	if err != nil { // this attempt also yields the error that names path
+		err = createInPlace(path, content)
 	}
 	if err != nil {
+		return err
+	}
+	// After a loss of power, an agent could otherwise lack the keyring file that it needs.
+	if err = SyncDir(filepath.Dir(path)); err != nil {
+		_ = os.Remove(path)
+	}
+	return err
+}
+
+// createInPlace is Create without a temporary file.
+func createInPlace(path string, content []byte) error {
+	f, err := openNew(path)
+	if err != nil {
+		return err
+	}
+	if err = writeSynced(f, content); err != nil {
 		_ = os.Remove(path)
 	}
 	return err
@@ -127,15 +142,22 @@ func writable(path string) bool {
 	return err == nil && f.Close() == nil
 }
 
-// writeSynced writes a new file and waits until it is on the disk.
-func writeSynced(path string, flag int, content []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|flag, privateMode)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
+// openNew creates a private file. It fails if the file exists.
+func openNew(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, privateMode)
+}
+
+// writeSynced writes to f, waits until it is on the disk, and closes it.
+func writeSynced(f *os.File, content []byte) error {
+	_, err := f.Write(content)
 	return errors.Join(err, f.Sync(), f.Close())
 }
+
+const (
+	// lockTimeout is how long overwrite waits for another writer, which may be frozen.
+	lockTimeout       = 2 * time.Second
+	lockRetryInterval = 5 * time.Millisecond
+)
 
 // overwrite writes a file in place and waits until it is on the disk. If the disk is full, the old
 // content stays: the file first gets its new length, and only then its new content.
@@ -143,6 +165,10 @@ func overwrite(path string, content []byte) error {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, privateMode)
 	if err != nil {
 		return err
+	}
+	// Another agent may overwrite the same file, and must not change its length meanwhile.
+	for end := time.Now().Add(lockTimeout); !tryLock(f) && time.Now().Before(end); {
+		time.Sleep(lockRetryInterval)
 	}
 	old, err := io.ReadAll(f)
 	if err != nil {
@@ -154,9 +180,9 @@ func overwrite(path string, content []byte) error {
 		err = cmp.Or(err, f.Sync())
 	}
 	if err == nil {
-		err = rewrite(f, content)
+		err = rewrite(f, content, len(old))
 		if err != nil {
-			_ = rewrite(f, old)
+			_ = rewrite(f, old, len(content))
 		}
 	}
 	if err != nil {
@@ -165,9 +191,11 @@ func overwrite(path string, content []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// rewrite replaces the content of an open file and waits until it is on the disk.
-func rewrite(f *os.File, content []byte) error {
-	_, err := f.WriteAt(content, 0)
+// rewrite replaces the content of an open file of oldLen bytes, and waits until it is on the disk.
+func rewrite(f *os.File, content []byte, oldLen int) error {
+	// Until the truncation, the end of a longer content would otherwise follow the new one.
+	padding := bytes.Repeat([]byte("\n"), max(oldLen-len(content), 0))
+	_, err := f.WriteAt(slices.Concat(content, padding), 0)
 	if err == nil {
 		err = f.Truncate(int64(len(content)))
 	}
