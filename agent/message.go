@@ -25,7 +25,7 @@ const (
 	MessageBytesMax = eventbus.MessageBytesMax
 	// BroadcastBytesMax is the maximum length of a message for [Agent.Publish], [Agent.Broadcast]
 	// and [Agent.SendDatagram]: 1 KiB. A message must also fit into one packet, so the limit can be
-	// lower with small packets, or if the label or the name of the sender has more than 64 bytes.
+	// lower with small packets, or with a label or a sender's name of about 64 bytes or more.
 	BroadcastBytesMax = eventbus.BroadcastBytesMax
 )
 

@@ -42,7 +42,9 @@ var errPublishAfterLeave = fmt.Errorf("cannot publish after Leave: %w", ErrClose
 // events and queries.
 //
 // A member that joins also gets the updates of the last 5 s. So does one that restarts, but only
-// with the next update if it has neither left nor failed.
+// with the next update if it has neither left nor failed. If its previous run had no
+// [Config.OnMessage], it can miss the updates of its first 10 s, and learns of that only when
+// another update follows.
 //
 // Members also miss updates while they are failed, while UDP between the two is blocked, and while
 // they run but the sender does not know them yet. As soon as the sender reaches such a member,

@@ -105,7 +105,7 @@ func (t *tags) check(set map[string]string) error {
 }
 
 // Tags returns a copy of the tags of this member as they have been set. [Agent.View] has them as
-// they are announced: see [Config.TagFilter].
+// they are announced: see [Config.TagFilter]. With protocol version 2, it returns only "role".
 func (a *Agent) Tags() map[string]string {
 	if a.tags.filter == nil {
 		return maps.Clone(a.View().Local.Tags)

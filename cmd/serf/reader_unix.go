@@ -11,8 +11,9 @@ import (
 	"serf/cmd/internal/blocking"
 )
 
-// readerGone returns a channel that is closed when w is a pipe without a reader. A
-// write would fail, but a command that waits may write much later.
+// readerGone returns a channel that is closed when w is a pipe without a reader. A write would
+// fail, but a command that waits may write much later. On macOS, a poll without events watches
+// nothing, so a command notices only at its next write.
 func readerGone(w io.Writer) <-chan struct{} {
 	f := blocking.File(unchecked(w))
 	if f == nil {
