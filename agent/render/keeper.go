@@ -274,6 +274,9 @@ func (k *keeper) write(now time.Time) {
 		if k.output.wasWritten {
 			k.log.printf(levelInfo, "wrote %s (%s)", k.options.Out, k.page.summary())
 		}
+		if k.output.exposure != nil {
+			k.log.printf(levelWarn, "%v", k.output.exposure)
+		}
 		k.isUnsaved = true // tags may have changed
 		k.reloader.request()
 	case !k.hasStarted:
