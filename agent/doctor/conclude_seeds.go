@@ -11,6 +11,7 @@ import (
 	"serf/agent"
 	"serf/agent/internal/diag"
 	"serf/agent/internal/diskwait"
+	"serf/agent/internal/nss"
 	"serf/eventbus"
 )
 
@@ -100,6 +101,8 @@ func lookUpProblem(s seed) Check {
 		check.Remedy = "check that each name server in /etc/resolv.conf responds; if they do, correct the address"
 	} else if strings.HasPrefix(s.text, "file:") {
 		check.Remedy = "correct the address: the file must be readable by the agent, and have one address in each line"
+	} else if errors.Is(s.err, nss.ErrUncertain) {
+		check.Remedy += "; check that each name server in /etc/resolv.conf responds"
 	}
 	return check
 }

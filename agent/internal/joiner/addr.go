@@ -202,7 +202,7 @@ func resolveAll(ctx context.Context, r Resolver, entries []addrlist.Entry, defau
 // lineError returns err without the text of the line of a file that it is about. The file may be
 // one with secrets that is configured by mistake, and errors are logged.
 func lineError(e addrlist.Entry, err error) error {
-	hint := ""
+	hint := outageHint(err)
 	if mistake := addrlist.LineMistake(e.Addr); mistake != "" {
 		hint = " (" + mistake + ")"
 	}
@@ -222,7 +222,8 @@ func (a joinAddr) lookUp(ctx context.Context, r Resolver) resolved {
 	ips, err := a.lookUpIPs(ctx, r)
 	if err != nil {
 		err = cmp.Or(context.Cause(ctx), err)
-		return resolved{err: fmt.Errorf("failed to resolve %s: %w%s", addrlist.Redact(a.text), err, mistakeHint(a.text))}
+		hint := cmp.Or(mistakeHint(a.text), outageHint(err))
+		return resolved{err: fmt.Errorf("failed to resolve %s: %w%s", addrlist.Redact(a.text), err, hint)}
 	}
 	var result resolved
 	for _, ip := range ips[:min(len(ips), hostAddrsMax)] {
@@ -298,7 +299,7 @@ func Resolve(ctx context.Context, r Resolver, text string, defaultPort uint16) (
 		entries, err = list.read(ctx, r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("failed to resolve %s: %w", addrlist.Redact(text), err)
+		return nil, fmt.Errorf("failed to resolve %s: %w%s", addrlist.Redact(text), err, outageHint(err))
 	}
 	targets, failures := resolveAll(ctx, r, entries, defaultPort)
 	addrs := make([]netip.AddrPort, len(targets))

@@ -10,6 +10,7 @@ import (
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/logtext"
+	"serf/agent/internal/nss"
 	"serf/membership"
 	"serf/swim"
 	"serf/transport/envelope"
@@ -28,6 +29,14 @@ func joinFailure(f membership.JoinFailure, label string) error {
 func busyHint(err error) string {
 	if errors.Is(err, io.EOF) || sockerr.Reset(err) {
 		return " (or the peer is at its limit of streams; try again)"
+	}
+	return ""
+}
+
+// outageHint returns a further cause for a name that was not found, or "".
+func outageHint(err error) string {
+	if errors.Is(err, nss.ErrUncertain) {
+		return " (or a name server does not respond; check /etc/resolv.conf)"
 	}
 	return ""
 }

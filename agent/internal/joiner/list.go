@@ -226,5 +226,5 @@ func (l *joinList) hint(err error) string {
 	case l.srv != "":
 		return " (the name needs SRV records)"
 	}
-	return " (the name needs A or AAAA records)"
+	return " (the name needs A or AAAA records)" + outageHint(err)
 }

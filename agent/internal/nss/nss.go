@@ -23,8 +23,12 @@ var System = Resolver{config: "/etc/nsswitch.conf", getent: "getent", plain: net
 // configBytesMax is the maximum size of /etc/nsswitch.conf, which usually has 500 bytes.
 const configBytesMax = 64 << 10
 
-// getentNotFound is the exit status of getent for a name that no source knows.
+// getentNotFound is the exit status of getent for a name that no source knows, and also if the
+// name server does not respond.
 const getentNotFound = 2
+
+// ErrUncertain is wrapped by the error "no such host" if an outage would have the same result.
+var ErrUncertain = errors.New("the name is unknown, or a name server does not respond")
 
 // Resolver looks up host names by the sources that the name service switch of the C library
 // uses.
@@ -85,6 +89,16 @@ func (r Resolver) Dial(ctx context.Context, d net.Dialer, network, address strin
 
 // pluginSources returns the configured sources of host names that package net does not know.
 func (r Resolver) pluginSources() []string {
+	return slices.DeleteFunc(r.sources(), func(s string) bool { return s == "files" || s == "dns" })
+}
+
+// asksServers reports whether a configured source may depend on a server.
+func (r Resolver) asksServers() bool {
+	return slices.ContainsFunc(r.sources(), func(s string) bool { return s != "files" && s != "myhostname" })
+}
+
+// sources returns the configured sources of host names.
+func (r Resolver) sources() []string {
 	text, err := file.Read(r.config, configBytesMax)
 	if err != nil {
 		return nil // other C libraries have no such file
@@ -92,8 +106,7 @@ func (r Resolver) pluginSources() []string {
 	for line := range strings.Lines(string(text)) {
 		line, _, _ = strings.Cut(line, "#")
 		if list, found := strings.CutPrefix(strings.TrimSpace(line), "hosts:"); found {
-			sources := strings.Fields(withoutConditions(list))
-			return slices.DeleteFunc(sources, func(s string) bool { return s == "files" || s == "dns" })
+			return strings.Fields(withoutConditions(list))
 		}
 	}
 	return nil
@@ -146,7 +159,11 @@ func (r Resolver) ask(ctx context.Context, network, host string) ([]netip.Addr, 
 	isNotFound := exited && exit.ExitCode() == getentNotFound
 	// The first process of a container reaps all children, so that the status may be missing.
 	if err == nil || errors.Is(err, syscall.ECHILD) || isNotFound {
-		return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
+		unknown := &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
+		if len(out) == 0 && r.asksServers() {
+			unknown.UnwrapErr = ErrUncertain
+		}
+		return nil, unknown
 	}
 	return nil, err
 }

@@ -109,3 +109,25 @@ func TestLookupUsesDNSWithoutNameServiceSwitch(t *testing.T) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }
+
+func TestUnknownNameMayBeAnOutage(t *testing.T) {
+	dir := t.TempDir()
+	r := Resolver{config: filepath.Join(dir, "nsswitch.conf"), getent: filepath.Join(dir, "getent"), plain: testutil.FixedNames{}}
+	testutil.Require(t, os.WriteFile(r.getent, []byte(fakeGetent), 0o755))
+	for _, tt := range []struct {
+		sources, host string
+		want          bool
+	}{
+		{"files dns myhostname", "nope", true},
+		{"files resolve [!UNAVAIL=return] myhostname", "nope", true},
+		{"files myhostname", "nope", false},              // no server is asked
+		{"files dns", "nope", false},                     // package net reports an outage
+		{"files dns myhostname", "printer.local", false}, // it has only an IPv6 address
+	} {
+		testutil.WriteFile(t, r.config, "hosts: "+tt.sources+"\n")
+		_, err := r.LookupNetIP(t.Context(), "ip4", tt.host)
+		if e, ok := errors.AsType[*net.DNSError](err); !ok || !e.IsNotFound || errors.Is(err, ErrUncertain) != tt.want {
+			t.Errorf("%s, %s: got %#v, want an unknown name that is uncertain: %v", tt.sources, tt.host, err, tt.want)
+		}
+	}
+}
