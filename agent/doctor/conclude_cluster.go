@@ -183,7 +183,7 @@ func (c *conclusion) timing() {
 	if len(others) == 0 && len(reporting) > 0 {
 		c.ok("timing", "the same on %s: %s", count(len(reporting), "other member"), own)
 	}
-	if old := c.where(func(p *peer) bool { return p.settings == nil && p.stream.replied() }); len(old) > 0 {
+	if old := c.where((*peer).isOlder); len(old) > 0 {
 		c.skip("timing", "%s: timing and clock not tested, because HashiCorp Serf and older agents do not report them", listMembers(old))
 	}
 }

@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
+	"serf/agent/internal/nss"
 	"serf/eventbus"
 )
 
@@ -480,6 +482,69 @@ func TestOnlyWhatWasTestedIsOK(t *testing.T) {
 		}
 		if ok, skip := strings.Join(ids[OK], " "), strings.Join(ids[Skip], " "); ok != c.ok || skip != c.skip {
 			t.Errorf("%s: got ok %q and skip %q, want %q and %q", c.name, ok, skip, c.ok, c.skip)
+		}
+	}
+}
+
+func TestSkippedInboundTestNamesItsCause(t *testing.T) {
+	const (
+		version = "that needs a connection from an agent of this version"
+		all     = "3 members (n2, n3, n4): "
+		late    = all + "no result in time, which load, packet loss or delay can explain"
+		needTCP = all + "that needs a TCP connection to this agent first"
+	)
+	calledBack := func(o outcomes) change {
+		return everywhere(func(_ *evidence, p *peer) { p.callback, p.newFlowBack = o, tally{} })
+	}
+	for _, c := range []struct {
+		name     string
+		change   change
+		tcp, udp string
+	}{
+		{"older agents", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback, p.newFlowBack = nil, outcomes{}, tally{} }), version, version},
+		{"no report in time", everywhere(func(_ *evidence, p *peer) {
+			p.stream, p.settings, p.callback, p.newFlowBack = streams(diag.Silent, 2), nil, outcomes{}, tally{}
+		}), all + "that needs a reply over TCP first", needTCP},
+		{"no callback in time", calledBack(outcomes{}), late, needTCP},
+		{"few callbacks", calledBack(streams(diag.Silent, 2)), late, needTCP},
+		{"blocked callbacks", calledBack(streams(diag.NoAnswer, 20)), "", needTCP},
+		{"failed callbacks", calledBack(streams(diag.Local, 20)), all + "an error on that host prevented the connection", needTCP},
+		{"one refusal", calledBack(streams(diag.Refused, 1)), all + "the connection failed, but too few attempts show why", needTCP},
+		{"no packet in time", calledBack(streams(diag.Replied, 1)), "", late},
+		{"no acks", everywhere(noUDP), "", all + "that needs an ack over UDP first"},
+		{"brief tests", everywhere(func(_ *evidence, p *peer) { p.wasBrief, p.callback, p.newFlowBack = true, outcomes{}, tally{} }),
+			all + onlyBrief, all + onlyBrief},
+		{"packet not sent", everywhere(func(_ *evidence, p *peer) { p.newFlowBack, p.sendsNoNewFlow = tally{}, true }),
+			"", all + "the agent there did not send the packet"},
+		{"not listed", everywhere(func(_ *evidence, p *peer) { p.view, p.callback, p.newFlowBack = view{}, outcomes{}, tally{} }),
+			all + "the member list there lacks this agent at its address", needTCP},
+		{"mixed", func(e *evidence, n2 *peer) {
+			calledBack(outcomes{})(e, n2)
+			n2.settings = nil
+		}, "n2: " + version + "; 2 members (n3, n4): " + strings.TrimPrefix(late, all),
+			"n2: " + version + "; 2 members (n3, n4): " + strings.TrimPrefix(needTCP, all)},
+	} {
+		e := healthyEvidence()
+		c.change(e, e.members[0])
+		got := make(map[string]string)
+		for _, check := range conclude(e) {
+			if text, ok := strings.CutPrefix(check.Text, "not tested whether members reach this agent over "); ok {
+				protocol, cause, _ := strings.Cut(text, " from a new port: ")
+				got[protocol] = cause
+			}
+		}
+		if got["TCP"] != c.tcp || got["UDP"] != c.udp {
+			t.Errorf("%s: got %q, want %q and %q", c.name, got, c.tcp, c.udp)
+		}
+	}
+}
+
+func TestUncertainLookupGetsBothRemedies(t *testing.T) {
+	for cause, want := range map[error]bool{nil: false, nss.ErrUncertain: true} {
+		err := &net.DNSError{Err: "no such host", Name: "seeds", IsNotFound: true, UnwrapErr: cause}
+		remedy := lookUpProblem(seed{text: "dns+seeds", err: err}).Remedy
+		if !strings.HasPrefix(remedy, "correct the address, or the name in DNS or /etc/hosts") || strings.Contains(remedy, "name server") != want {
+			t.Errorf("%v: got %q, want it to name the name server: %v", cause, remedy, want)
 		}
 	}
 }

@@ -207,6 +207,7 @@ func (s *survey) finish(e *evidence) {
 	now := time.Now()
 	for _, t := range s.targets {
 		t.countPackets(now)
+		t.wasBrief = t.brief
 		switch {
 		case t.name == "":
 			// This is a join address, and not a member.

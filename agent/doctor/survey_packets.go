@@ -79,6 +79,7 @@ type packetTests struct {
 func (t *target) countPackets(now time.Time) {
 	t.small, t.source = t.smallPings.tally(now), t.sourcePings.tally(now)
 	t.newFlow, t.newFlowBack = t.flowThere.packets.tally(now), t.flowBack.packets.tally(now)
+	t.sendsNoNewFlow = t.flowBack.impossible
 	count := func(bySize map[int]series) map[int]tally {
 		tallies := make(map[int]tally)
 		for size, s := range bySize {
