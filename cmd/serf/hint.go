@@ -71,7 +71,8 @@ func remedy(err error, addr string) string {
 	case errors.Is(err, rpc.ErrClosed) && connecting:
 		return fmt.Sprintf("the server at %s closed the connection%s", addr, portHint(addr))
 	case errors.Is(err, rpc.ErrClosed):
-		return "the agent closed the connection: it exited, or it is HashiCorp Serf and rejected a regular expression"
+		return "the agent closed the connection: it exited, or it is HashiCorp Serf and rejected a regular expression; " +
+			"if a proxy is in between, it may have closed the connection: raise its idle timeout"
 	case (errors.Is(err, io.EOF) || sockerr.Reset(err)) && connecting:
 		return fmt.Sprintf("the server at %s closed the connection during the TLS handshake; "+
 			"if the agent does not use TLS, omit -rpc-tls-ca and SERF_RPC_TLS_CA", addr)

@@ -50,6 +50,28 @@ func TestCommandsEndWhenConnectionCloses(t *testing.T) {
 	}
 }
 
+// TestClosedConnectionHintsAtAProxy closes the connection while a command waits for its result.
+func TestClosedConnectionHintsAtAProxy(t *testing.T) {
+	addr := serve(t, func(c net.Conn) {
+		buf := make([]byte, 1<<10)
+		if _, err := c.Read(buf); err == nil { // the handshake
+			_, _ = c.Write([]byte("\x82\xa5Error\xa0\xa3Seq\x01"))
+			_, _ = c.Read(buf)
+		}
+		_ = c.Close()
+	})
+	const want = "hint: the agent closed the connection: it exited, or it is HashiCorp Serf and rejected a regular expression; " +
+		"if a proxy is in between, it may have closed the connection: raise its idle timeout\n"
+	for _, args := range append([][]string{{"doctor"}}, networkCommands...) {
+		if args[0] == "leave" || args[0] == "watch" { // they expect that the agent exits
+			continue
+		}
+		if out, hints, status := runAgainst(addr, testTimeout, args...); status != 1 || !strings.Contains(hints, want) {
+			t.Errorf("%v: exit status %d, printed %q and %q", args, status, out, hints)
+		}
+	}
+}
+
 // TestQueryEndsWhenAgentHangs uses an agent that accepts a query and never ends it.
 func TestQueryEndsWhenAgentHangs(t *testing.T) {
 	t.Parallel()
