@@ -152,6 +152,30 @@ func TestLongKeyListIsTruncatedWithMessage(t *testing.T) {
 	}
 }
 
+func TestKeyListAboveTheLimitNamesTheSetting(t *testing.T) {
+	for limit, want := range map[int][]string{
+		102:                                   {"membership: key list: message too large for query_response_size_limit (102 bytes); raise that setting"},
+		DefaultLocal().QueryResponseSizeLimit: nil,
+	} {
+		w := newWorld(t, 54, 2, withKeys(3), func(c *Config) {
+			if c.Swim.Name == "n1" {
+				c.QueryResponseSizeLimit = limit
+			}
+		})
+		w.joinAll()
+		var got []string
+		w.hosts[1].noticed = func(n *Notice) {
+			if n.Kind == NoticeDropped && errors.Is(n.Err, eventbus.ErrTooLarge) {
+				got = append(got, n.Err.Error())
+			}
+		}
+		d := w.hosts[0].runKeyOperation(func(c *Cluster, now time.Time) error { return c.ListKeys(now, 1, 0) })
+		if !slices.Equal(got, want) || (d.Err == nil) != (want == nil) {
+			t.Errorf("limit %d: got %v and the notices %q, want %q", limit, d.Err, got, want)
+		}
+	}
+}
+
 func TestEmptyKeyRequestIsAnswered(t *testing.T) {
 	w := newWorld(t, 55, 2, withKeys(1))
 	w.joinAll()

@@ -192,9 +192,9 @@ func (k *keyRun) checkNoFailedMember(risk string) error {
 // otherKeys returns the listed keys except key, sorted, and whether a member has more keys than fit
 // into its response. It returns an error if a member lacks key.
 func (k *keyRun) otherKeys(key string) (others []string, truncated bool, err error) {
-	result, err := k.ask(keyList, "")
+	result, err := k.require(keyList, "")
 	if err != nil {
-		return nil, false, k.failed(keyList, result, err)
+		return nil, false, err
 	}
 	// After a success, only truncated lists have a message. The installation has confirmed these.
 	if have := result.Keys[key]; have+len(result.Messages) < result.NumResp {
