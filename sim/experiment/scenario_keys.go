@@ -58,6 +58,10 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 			As("unreadable", "packets that could not be decrypted"),
 	}
 	r.Distributions = []Distribution{took.Distribution("Until a key is replaced", "s", len(took.Values)).As("rotation", "Time of a key rotation")}
+	if p.schedule.lostHost() {
+		r.Notes = append(r.Notes, "The rotations have stopped, because a fault has removed a member "+
+			"for good. Unlike serf keys -rotate, this scenario also waits for members that have left.")
+	}
 	p.finish(r, t)
 	return r, nil
 }
