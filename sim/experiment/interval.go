@@ -37,7 +37,7 @@ const stallLoss = 0.1
 // members. If all first packets of one event in a thousand are lost, that event takes a hundred
 // times longer. It adds a tenth to the mean, but most runs do not see it.
 func (p *Params) gossipStalls() bool {
-	if len(p.Faults) > 0 {
+	if p.injectsFaults() {
 		return true // a fault may affect the sender
 	}
 	if p.HashiCorp == 1 {
