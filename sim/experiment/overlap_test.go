@@ -79,3 +79,15 @@ func TestLossThatCannotHappenKeepsTheHash(t *testing.T) {
 		}
 	}
 }
+
+func TestFaultWithoutHostsChangesNoRun(t *testing.T) {
+	for _, s := range []Scenario{crashScenario, eventScenario, planScenario} {
+		c := combination{scenario: s, seed: 1, options: []string{"nodes", "3", "for", "30s"}}
+		if s.Name == "plan" { // with loss, it measures longer
+			c.options = append(c.options, "loss", "5%")
+		}
+		want, _ := c.run(t)
+		got, _ := c.run(t, "wipe hosts=0%")
+		wantEqualResults(t, s.Name+": wipe hosts=0%", got, want)
+	}
+}
