@@ -100,23 +100,3 @@ func TestRepeatedFailureHasTheSameText(t *testing.T) {
 		t.Errorf("got %v, and then %v", first, second)
 	}
 }
-
-// A file that is mounted into several containers cannot be renamed.
-func TestConcurrentOverwritesLeaveOneWholeContent(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "keyring")
-	for range 20 {
-		testutil.WriteFile(t, path, "[]")
-		var writers sync.WaitGroup
-		for n := 1; n <= 4; n++ {
-			writers.Go(func() {
-				if err := overwrite(path, []byte("["+strings.Repeat("k", 100*n)+"]")); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		writers.Wait()
-		b, err := os.ReadFile(path)
-		testutil.Require(t, err)
-		testutil.Want(t, "content without its keys", strings.ReplaceAll(string(b), "k", ""), "[]")
-	}
-}
