@@ -3,11 +3,15 @@ package agentcmd
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"net"
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"serf/agent/journal"
@@ -263,8 +267,38 @@ func (a *agentProcess) dialSyslog() error {
 	}
 	s, err := journal.DialSyslog(a.resolved.Facility, "serf", paths)
 	if err != nil {
+		if hint := syslogHint(paths); hint != nil {
+			err = fmt.Errorf("%w\nhint: %w", err, hint)
+		}
 		return fmt.Errorf("Syslog setup failed: %w", err)
 	}
 	a.syslog = s
 	return nil
+}
+
+// syslogHint returns a hint that wraps why none of the sockets at paths accepts a connection, or
+// nil if one does now. The error of journal.DialSyslog is the same for all causes.
+func syslogHint(paths []string) error {
+	var cause error
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			continue // with systemd, /var/run/log is a directory
+		}
+		conn, err := net.Dial("unixgram", path)
+		if errors.Is(err, syscall.EPROTOTYPE) {
+			conn, err = net.Dial("unix", path)
+		}
+		if err == nil {
+			_ = conn.Close()
+			return nil
+		}
+		if cause == nil && !errors.Is(err, fs.ErrNotExist) {
+			cause = err
+		}
+	}
+	if cause == nil {
+		return fmt.Errorf("start a syslog daemon, or remove 'enable_syslog' (-syslog): "+
+			"there is no socket at %s", strings.Join(paths, ", "))
+	}
+	return fmt.Errorf("check the syslog daemon and its socket: %w", cause)
 }
