@@ -1,6 +1,7 @@
 package dist
 
 import (
+	"bytes"
 	"os"
 	"regexp"
 	"strconv"
@@ -34,5 +35,18 @@ func TestUnitSurvivesScriptKilledForLackOfMemory(t *testing.T) {
 	}
 	if !regexp.MustCompile(`(?m)^OOMPolicy=continue$`).Match(unit) {
 		t.Error("serf.service lacks OOMPolicy=continue")
+	}
+}
+
+// The directory of serf comes last, so that handlers find the same programs as without the setting.
+func TestLaunchdFileAddsSerfToTheDefaultPath(t *testing.T) {
+	plist, err := os.ReadFile("serf.plist")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const path = "<key>PATH</key><string>/usr/bin:/bin:/usr/sbin:/sbin:/usr/local/bin</string>"
+	variables := regexp.MustCompile(`(?s)<key>EnvironmentVariables</key>\s*<dict>.*?</dict>`).Find(plist)
+	if !bytes.Contains(variables, []byte(path)) {
+		t.Errorf("the variables in serf.plist lack %s:\n%s", path, variables)
 	}
 }
