@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
@@ -23,10 +24,11 @@ import (
 // changesProcess matches the names of other packages that affect the whole process.
 var changesProcess = regexp.MustCompile(`^(` +
 	`runtime\.(GC|Set[A-Z]\w*(Rate|Fraction|GOMAXPROCS)|GOMAXPROCS|MemProfileRate|ReadMemStats|LockOSThread)` +
-	`|runtime/debug\.(Set\w+|FreeOSMemory)|(os/signal|expvar|flag|log|runtime/pprof|net/http/pprof)\.\w+` +
+	`|runtime/debug\.(Set\w+|FreeOSMemory)|(os/signal|expvar|flag|runtime/pprof|net/http/pprof)\.\w+` +
+	`|log\.(Default|Fatal\w*|Flags|Output|Panic\w*|Prefix|Print\w*|Set\w+|Writer)` +
 	`|(os|syscall|golang.org/x/sys/unix)\.(Exit|Setenv|Unsetenv|Clearenv|Chdir|Chroot|Umask|Setrlimit|Prlimit|Prctl|` +
 	`Setpriority|Set\w*[ug]id|Setsid|Mlockall|Dup[23]|Stdin|Stdout)` +
-	`|log/slog\.Set\w+|net/http\.(Default\w+|Handle\w*)|math/rand\.Seed)$`)
+	`|log/slog\.Set\w+|net/http\.(Default\w+|Handle|HandleFunc)|math/rand\.Seed)$`)
 
 // processChanges returns what a Go file does to the whole process. src is as for parser.ParseFile.
 func processChanges(t *testing.T, file string, src any) (found []string) {
@@ -73,9 +75,36 @@ func processChanges(t *testing.T, file string, src any) (found []string) {
 	return found
 }
 
-// The test covers the files for all systems, in package agent and in the packages that it imports.
+// packagesOfTheManual returns the import paths that the pages for users name.
+func packagesOfTheManual(t *testing.T) (paths []string) {
+	t.Helper()
+	importPath := regexp.MustCompile("[`\" ]serf/([a-z/]+)")
+	for _, pattern := range []string{"../README.md", "../docs/*.md", "../docs/reference/*.md"} {
+		pages, err := filepath.Glob(pattern)
+		testutil.Require(t, err)
+		for _, page := range pages {
+			text, err := os.ReadFile(page)
+			testutil.Require(t, err)
+			for _, m := range importPath.FindAllStringSubmatch(string(text), -1) {
+				if files, _ := filepath.Glob("../" + m[1] + "/*.go"); len(files) > 0 {
+					paths = append(paths, "serf/"+m[1])
+				}
+			}
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// The test covers the files for all systems, in the packages of the manual and in those that they
+// import.
 func TestLibraryChangesNothingInItsProcess(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", "-f", "{{if and .Module .Module.Main}}{{.Dir}}{{end}}").Output()
+	packages := packagesOfTheManual(t)
+	if !slices.Contains(packages, "serf/agent") || !slices.Contains(packages, "serf/agent/httpapi") {
+		t.Fatalf("found only %q: this test expects another format of the manual", packages)
+	}
+	args := []string{"list", "-deps", "-f", "{{if and .Module .Module.Main}}{{.Dir}}{{end}}"}
+	out, err := exec.Command("go", append(args, packages...)...).Output()
 	testutil.Require(t, err)
 	checked := 0
 	for dir := range strings.Lines(string(out)) {
@@ -105,6 +134,17 @@ func TestChangesOfTheProcessAreFound(t *testing.T) {
 		}`)
 	want := []string{"runtime.GOMAXPROCS", "runtime/debug.SetGCPercent", "runtime.GC", "os/signal.Ignore", "net.DefaultResolver ="}
 	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOnlySharedLoggersAndRoutesChangeTheProcess(t *testing.T) {
+	got := processChanges(t, "x.go", `package x
+		import ("log"; "net/http")
+		func f(*log.Logger, http.Handler, http.HandlerFunc) {
+			log.New(nil, "", log.LstdFlags); log.SetFlags(0); log.Fatalf(""); http.HandleFunc("/", nil)
+		}`)
+	if want := []string{"log.SetFlags", "log.Fatalf", "net/http.HandleFunc"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/handler"
+	"serf/agent/internal/handlerstatus"
 	"serf/eventbus"
 )
 
@@ -62,7 +62,7 @@ type handlerJSON struct {
 	Queued       int       `json:"queued"`
 }
 
-func handlersJSON(all []handler.Status) []handlerJSON {
+func handlersJSON(all []handlerstatus.Status) []handlerJSON {
 	list := make([]handlerJSON, len(all))
 	for i, s := range all {
 		list[i] = handlerJSON{

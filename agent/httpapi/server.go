@@ -14,8 +14,8 @@ import (
 
 	"serf/agent"
 	"serf/agent/auth"
-	"serf/agent/handler"
 	"serf/agent/internal/control"
+	"serf/agent/internal/handlerstatus"
 	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/membership"
@@ -56,7 +56,7 @@ type Config struct {
 	// Tags is agent.Agent.Tags. If it is nil, the announced tags are used.
 	Tags func() map[string]string
 	// Handlers is handler.Handlers.Status; nil means that there are no event handlers.
-	Handlers func() []handler.Status
+	Handlers func() []handlerstatus.Status
 	// OnRefusal is called before a strict request fails because the view is doubtful, usually
 	// handler.Handlers.NoteRefusal. Calls may be concurrent. It may be nil.
 	OnRefusal func()
