@@ -48,7 +48,7 @@ func (s *configSource) load() (c config.Config, warnings []string, err error) {
 		err = c.SetDefaultNodeName()
 	}
 	if err == nil {
-		warnings, err = s.secrets.Fill(&c)
+		warnings, err = s.fillSecrets(&c)
 	}
 	s.noteSecrets(c)
 	hidden := s.secrets.HiddenEnv()

@@ -108,7 +108,7 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 		return c, s.hideInChecks(errorChecks(err))
 	}
 	nameErr := c.SetDefaultNodeName()
-	warnings, secretErr := s.secrets.Fill(&c)
+	warnings, secretErr := s.fillSecrets(&c)
 	s.noteSecrets(c)
 	for _, notice := range c.Normalize() {
 		warnings = append(warnings, strings.TrimPrefix(notice, "Warning: "))
@@ -126,7 +126,7 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 			warnings = append(warnings, strings.Replace(w.text, doctorFirst, restartsHere, 1))
 		}
 	}
-	checks := errorChecks(checked)
+	checks := errorChecks(withKeyHints(checked, c))
 	for _, w := range warnings {
 		text, remedy, _ := strings.Cut(w, "; ")
 		if isAboutHungDisk(w) {

@@ -65,6 +65,7 @@ func (s *configSource) reload(applied config.Config) (r reloaded) {
 		r.config.LogLevel = applied.LogLevel
 	}
 	r.resolved, r.err = withoutAddressesInUse(r.config, applied).Resolve()
+	r.err = withKeyHints(r.err, r.config)
 	if onlyLookupsFailed(r.err) {
 		// A name server may be down, and the check before "systemctl reload" accepts that.
 		r.notes = append(r.notes, lookupNotes(r.err)...)

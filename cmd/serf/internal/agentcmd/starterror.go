@@ -34,7 +34,7 @@ func (a *agentProcess) printFailure(err error) {
 	a.printIgnored()
 	a.log.Release()
 	a.flushLog()
-	for _, f := range startProblems(err) {
+	for _, f := range startProblems(withKeyHints(err, a.config)) {
 		for _, h := range f.hints {
 			fmt.Fprintf(a.command.Stderr, "hint: %s\n", h)
 		}

@@ -44,7 +44,7 @@ func (a *agentProcess) checkConfig() error {
 		return err
 	}
 	err = c.SetDefaultNodeName()
-	warnings, secretErr := a.source.secrets.Fill(&c)
+	warnings, secretErr := a.source.fillSecrets(&c)
 	a.source.noteSecrets(c)
 	for _, n := range c.Normalize() {
 		a.out.output(n)
@@ -54,12 +54,12 @@ func (a *agentProcess) checkConfig() error {
 		a.out.output("Warning: " + withGroupStep(w, os.Geteuid()))
 	}
 	if secretErr != nil { // without keys and tokens, other checks would report false errors
-		return errors.Join(err, secretErr, c.CheckFiles())
+		return errors.Join(err, secretErr, withKeyHints(c.CheckFiles(), c))
 	}
 	a.config = c
 	a.awaitAddress(withoutNetwork(c).MissingAddress, validateTimeout)
 	a.resolved, _ = c.Resolve() // Check returns its error
-	check := c.Check()
+	check := withKeyHints(c.Check(), c)
 	if check == nil {
 		check = withoutNetwork(c).MissingAddress()
 	}
