@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -232,7 +233,7 @@ func (c Config) EnvWarnings(environ []string) []string {
 					warnings = append(warnings, "environment variable "+name+" "+mistake)
 				}
 			// Start scripts have variables of their own with such names, and pass them as flags.
-			case value != "" && k.resembles(name) && c.seemsUnset(k, value):
+			case value != "" && k.resembles(name) && c.seemsUnset(k, name, value):
 				warnings = append(warnings, fmt.Sprintf("ignoring environment variable %s; did you mean %s?", name, k.variable()))
 			}
 		}
@@ -242,26 +243,50 @@ func (c Config) EnvWarnings(environ []string) []string {
 }
 
 // seemsUnset reports whether k has its default in c, so that no start script has passed value as
-// the flag of k.
-func (c Config) seemsUnset(k key, value string) bool {
-	if k.name == "leave_timeout" { // its default depends on other keys
-		d, _ := ParseDuration(value)
-		return d != c.LeaveTimeout && c.LeaveTimeout == c.defaultLeaveTimeout()
+// the flag of k. It returns false if c has that value anyway.
+func (c Config) seemsUnset(k key, name, value string) bool {
+	if v, err := k.parse(value); err == nil {
+		if k.negated && name == k.flagVariable() {
+			v = !v.(bool)
+		}
+		if reflect.DeepEqual(v, k.in(&c).Interface()) {
+			return false
+		}
 	}
 	defaults := Default()
-	if k.name == "node_name" && c.NodeName != "" && c.NodeName != value {
-		_ = defaults.SetDefaultNodeName() // without a host name, c.NodeName is not the default
+	switch k.name {
+	case "leave_timeout": // its default depends on other keys
+		defaults.LeaveTimeout = c.defaultLeaveTimeout()
+	case "node_name":
+		if c.NodeName != "" {
+			_ = defaults.SetDefaultNodeName() // without a host name, c.NodeName is not the default
+		}
+	case "encrypt_key": // a script may have written the key to a file
+		return c.EncryptKey == "" && c.EncryptKeyFile == "" && !exists(c.KeyringFile)
+	case "start_join": // a script may have split the value for -retry-join, or added a port
+		isPassed := func(addr string) bool { return strings.Contains(value, addr) || strings.Contains(addr, value) }
+		return len(c.StartJoin) == 0 && !slices.ContainsFunc(c.RetryJoin, isPassed)
 	}
 	return equal(k.field(&c), k.field(&defaults))
 }
 
-// resembles reports whether name is the variable of k in another case or without "AGENT_". Commands
-// read the variables that begin with SERF_RPC_.
+// flagVariable returns the name that a user would guess from the flag of k, such as SERF_JOIN for
+// -join, or "" if k has no flag.
+func (k key) flagVariable() string {
+	if k.flag == "" {
+		return ""
+	}
+	return "SERF_" + strings.ToUpper(strings.ReplaceAll(k.flag, "-", "_"))
+}
+
+// resembles reports whether name is the variable of k in another case or without "AGENT_", or is
+// named after the flag of k. Commands read the variables that begin with SERF_RPC_.
 func (k key) resembles(name string) bool {
 	short := strings.Replace(k.variable(), "_AGENT", "", 1)
 	hasOtherCase := strings.EqualFold(name, k.variable()) && !strings.HasPrefix(name, EnvPrefix)
-	lacksAgent := name == short && name != k.oldEnv && !strings.HasPrefix(name, "SERF_RPC_")
-	return hasOtherCase || lacksAgent
+	lacksAgent := name == short || name == k.flagVariable()
+	isRead := name == k.oldEnv || strings.HasPrefix(name, "SERF_RPC_")
+	return hasOtherCase || (lacksAgent && !isRead)
 }
 
 // envMistake returns what is probably wrong with the text of the variable of k, as

@@ -190,6 +190,30 @@ func TestIgnoredVariableForTheLeaveTimeoutCausesAWarning(t *testing.T) {
 	}
 }
 
+func TestVariablesNamedAfterFlagsCauseWarnings(t *testing.T) {
+	keyring := map[string]string{"keyring": "[]"}
+	checkInputs(t,
+		input{env: "SERF_ENCRYPT=hunter2", want: "variable SERF_ENCRYPT; did you mean SERF_AGENT_ENCRYPT_KEY?"},
+		input{env: "SERF_ENCRYPT=hunter2", flags: Layer{"keyring_file": "keyring"}, want: "SERF_AGENT_ENCRYPT_KEY?"},
+		input{env: "SERF_ENCRYPT_FILE=key", want: "SERF_AGENT_ENCRYPT_KEY_FILE?"},
+		input{env: "SERF_JOIN=10.0.0.1", want: "variable SERF_JOIN; did you mean SERF_AGENT_START_JOIN?"},
+		input{env: "SERF_JOIN=10.0.0.1", flags: Layer{"retry_join": []string{"10.0.0.2"}}, want: "SERF_AGENT_START_JOIN?"},
+		input{env: "SERF_NODE=web1", want: "SERF_AGENT_NODE_NAME?"},
+		input{env: "SERF_DISABLE_COMPRESSION=true", want: "SERF_AGENT_ENABLE_COMPRESSION?"},
+
+		// A start script has passed the variable on.
+		input{env: "SERF_ENCRYPT=hunter2", flags: Layer{"encrypt_key": "hunter2"}},
+		input{env: "SERF_ENCRYPT=hunter2", files: map[string]string{"key": "hunter2"}, flags: Layer{"encrypt_key_file": "key"}},
+		input{env: "SERF_ENCRYPT=hunter2", files: keyring, flags: Layer{"keyring_file": "keyring"}},
+		input{env: "SERF_JOIN=10.0.0.1", flags: Layer{"start_join": []string{"10.0.0.1"}}},
+		input{env: "SERF_JOIN=10.0.0.1", flags: Layer{"retry_join": []string{"10.0.0.1:7946"}}},
+		input{env: "SERF_JOIN=10.0.0.1 10.0.0.2", flags: Layer{"retry_join": []string{"10.0.0.1", "10.0.0.2"}}},
+		input{env: "SERF_SYSLOG=false"},
+		input{env: "SERF_DISABLE_COMPRESSION=false"},
+		input{env: "SERF_PROFILE=lan", flags: Layer{"profile": "lan"}},
+	)
+}
+
 func TestImpossibleJoinAddressesCauseWarnings(t *testing.T) {
 	for addr, want := range map[string]string{
 		"10.0.0.2,10.0.0.3": "several addresses", "a b": "several addresses", "a:1;b:1": "several addresses", "a:1,b:1": "several addresses",

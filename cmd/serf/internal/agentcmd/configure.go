@@ -80,7 +80,7 @@ func (s *configSource) warnings(c config.Config) (input, host []string) {
 
 // inputWarnings returns the warnings about input that has no effect or can never work.
 func (s *configSource) inputWarnings(c config.Config) []string {
-	return s.hide(slices.Concat(s.ignored, c.EnvWarnings(s.environ), c.InputWarnings()))
+	return s.hide(slices.Concat(s.ignored, c.EnvWarnings(s.environ), s.ignoredPaths(), c.InputWarnings()))
 }
 
 // headStart is how long a step of overlap runs before the next one starts too.

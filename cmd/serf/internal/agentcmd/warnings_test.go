@@ -5,9 +5,12 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"serf/agent/config"
 )
 
 func TestCertificatesThatExpireAreReported(t *testing.T) {
@@ -34,6 +37,39 @@ func TestCertificatesThatExpireAreReported(t *testing.T) {
 		}}
 		if got, _, _ := strings.Cut(certificateWarning("c.pem", server, now), ";"); got != c.want {
 			t.Errorf("from %v until %v: got %q, want %q", c.from, c.until, got, c.want)
+		}
+	}
+}
+
+func TestIgnoredVariablesForPathsCauseWarnings(t *testing.T) {
+	packaged := []string{"/usr/lib/serf/defaults.json", "/etc/serf"}
+	for _, tt := range []struct {
+		variable string
+		paths    []string
+		meant    string
+	}{
+		{"SERF_CONFIG_FILE=/srv/a.json", nil, "SERF_AGENT_CONFIG_FILE"},
+		{"SERF_CONFIG_FILE=/srv/a.json", packaged, "SERF_AGENT_CONFIG_FILE"},
+		{"SERF_CONFIG_FILE=/etc/serf/a.conf", packaged, "SERF_AGENT_CONFIG_FILE"},
+		{"SERF_CONFIG_DIR=/etc/serf2", packaged, "SERF_AGENT_CONFIG_DIR"},
+		{"serf_agent_config_dir=/srv", packaged, "SERF_AGENT_CONFIG_DIR"},
+
+		{"SERF_CONFIG_FILE=", nil, ""},
+		{"SERF_CONFIG_FILE=/etc/serf/a.json", packaged, ""},
+		{"SERF_CONFIG_DIR=/etc/serf/", packaged, ""},
+		{"SERF_CONFIG_FILE=./my file.json", []string{"my file.json"}, ""},
+		{"SERF_CONFIG_FILE=/srv/a.json /srv/b.json", []string{"/srv/a.json", "/srv/b.json"}, ""},
+		{"SERF_CONFIG_FILE=a.json", []string{"/srv/a.json"}, ""},
+		{"SERF_CONFIG_DIR=/srv", []string{"/srv/a.json"}, ""},
+	} {
+		s := configSource{paths: tt.paths, environ: []string{tt.variable}}
+		name, _, _ := strings.Cut(tt.variable, "=")
+		var want []string
+		if tt.meant != "" {
+			want = []string{"ignoring environment variable " + name + "; did you mean " + tt.meant + "?"}
+		}
+		if got := s.inputWarnings(config.Default()); !slices.Equal(got, want) {
+			t.Errorf("%+v: got %q", tt, got)
 		}
 	}
 }
