@@ -214,6 +214,15 @@ func TestVariablesNamedAfterFlagsCauseWarnings(t *testing.T) {
 	)
 }
 
+func TestOldProtocolCausesAWarning(t *testing.T) {
+	checkInputs(t,
+		inFile(`{"protocol": 2}`, "is 2, so this agent announces only the role tag and cannot send queries"),
+		inFile(`{"protocol": 3}`, "is 3, so this agent cannot send queries"),
+		inFile(`{"protocol": 4}`, ""),
+		inFile(`{"protocol": 1}`, ""), // the start fails
+	)
+}
+
 func TestImpossibleJoinAddressesCauseWarnings(t *testing.T) {
 	for addr, want := range map[string]string{
 		"10.0.0.2,10.0.0.3": "several addresses", "a b": "several addresses", "a:1;b:1": "several addresses", "a:1,b:1": "several addresses",

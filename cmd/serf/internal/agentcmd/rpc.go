@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"strconv"
 
 	"serf/agent/auth"
@@ -96,6 +97,18 @@ type rpcBackend struct {
 func (b rpcBackend) Leave(ctx context.Context) error {
 	b.process.notifier.extendTimeout(3*b.process.config.BroadcastTimeout + stopTimeout)
 	return b.Backend.Leave(ctx)
+}
+
+// UpdateTags warns about tags that other members will not see. The request succeeds all the same,
+// as with HashiCorp Serf.
+func (b rpcBackend) UpdateTags(ctx context.Context, set map[string]string, remove []string) error {
+	err := b.Backend.UpdateTags(ctx, set, remove)
+	hidden := slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(key string) bool { return key == "role" })
+	if protocol := b.process.config.Protocol; err == nil && protocol < protocolWithTags && len(hidden) > 0 {
+		b.process.log.PrintfLimited("unannounced tags", journal.Warn, "agent",
+			"tags are not announced with protocol %d: %s; remove 'protocol'", protocol, listTags(hidden))
+	}
+	return err
 }
 
 // Stats adds the groups of the process, and the counters of event handlers to the group "trouble".

@@ -55,9 +55,11 @@ func startTags(c config.Config) (tags map[string]string, isKnown bool) {
 	return tags, err == nil
 }
 
+// protocolWithTags is the first protocol version that announces other tags than the role.
+const protocolWithTags = 3
+
 // differingTags returns the sorted keys of the tags that a and b do not have in common.
 func differingTags(a, b map[string]string, protocol int) (keys []string) {
-	const protocolWithTags = 3 // earlier versions announce only the role
 	if protocol < protocolWithTags {
 		a, b = map[string]string{"role": a["role"]}, map[string]string{"role": b["role"]}
 	}
