@@ -97,7 +97,11 @@ func replace(option, path string, write func(io.Writer) error) error {
 	if err := write(f); err != nil {
 		return errors.Join(err, f.Close())
 	}
-	err = f.Chmod(0o644)
+	mode := os.FileMode(0o644)
+	if old, err := os.Stat(path); err == nil { // a private report stays private
+		mode = old.Mode().Perm()
+	}
+	err = f.Chmod(mode)
 	if closed := f.Close(); err == nil {
 		err = closed
 	}

@@ -114,3 +114,14 @@ func TestLinksToDevicesAndDescriptorsStay(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacedPrivateFileStaysPrivate(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "report.html")
+	for _, want := range []os.FileMode{0o644, 0o600} {
+		testutil.Require(t, replace("-html", path, func(io.Writer) error { return nil }))
+		info, err := os.Stat(path)
+		testutil.Require(t, err)
+		testutil.Want(t, "mode", info.Mode(), want)
+		testutil.Require(t, os.Chmod(path, 0o600))
+	}
+}
