@@ -15,7 +15,8 @@ func TestServicesOfOtherSystemsJoinAndLeave(t *testing.T) {
 import plistlib, shlex, sys
 p = plistlib.load(sys.stdin.buffer)
 start = ["env"] + ["=".join(v) for v in p["EnvironmentVariables"].items()] + p["ProgramArguments"]
-print("user=" + p["UserName"], "signal=TERM", "start=" + shlex.quote(" ".join(start)))' </mnt/local/lib/serf/serf.plist)"`,
+print("user=" + p["UserName"], "signal=TERM", "start=" + shlex.quote(" ".join(start)))' </mnt/local/lib/serf/serf.plist)"
+			grep ':/sbin:/mnt/local/bin<' /mnt/local/lib/serf/serf.plist`,
 		"freebsd": `test -x /mnt/local/etc/rc.d/serf
 			load_rc_config() { :; }
 			run_rc_command() { user=$serf_runas signal=$sig_stop start=$procname${command_args#*"$procname"}; }
