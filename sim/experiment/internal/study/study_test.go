@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/sim/experiment/internal/harness"
 	"serf/sim/experiment/internal/report"
+	"serf/sim/experiment/internal/setting"
 
 	"serf/sim/testutil"
 )
@@ -69,6 +72,45 @@ func TestSerfStudyMatchesItsModels(t *testing.T) {
 	checkExpected(t, r, "quantile", 0.15)
 	if f := report.Find(r, "until half").Value; f <= 0 || f > math.Log(31)/7.5 {
 		t.Errorf("half of the members have an event after %v s, want less than in the model", f)
+	}
+}
+
+func TestSerfStudyWaitsForSlowReports(t *testing.T) {
+	run := func(name, value string) (*report.Report, error) {
+		// The timeout ends only a hang.
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		settings := setting.Settings{{Name: name, Value: value}}
+		return serfStudy.Run(ctx, Setup{Seed: 1, Nodes: []int{4}, Runs: 1, Settings: settings})
+	}
+	r, err := run("tolerated_pause", "40s")
+	testutil.Require(t, err)
+	if f := report.Find(r, "first member-failed"); r.Partial != "" || !(f.Value > 40) {
+		t.Errorf("first report after %v s, want more than 40; partial: %q", f.Value, r.Partial)
+	}
+	_, err = run("probe_interval", "0s")
+	if err == nil || !strings.Contains(err.Error(), "no member reports") {
+		t.Errorf("without any report: %v", err)
+	}
+}
+
+func TestSerfStudyHasNoModelWithoutGossip(t *testing.T) {
+	settings := setting.Settings{{Name: "gossip_nodes", Value: "0"}}
+	r := runStudy(t, serfStudy, Setup{Seed: 1, Nodes: []int{4}, Runs: 1, Settings: settings})
+	if f := report.Find(r, "until half"); !f.Measured() || f.Source != "" {
+		t.Errorf("got %+v, want a value without an expected one", f)
+	}
+	testutil.Require(t, report.Write(io.Discard, "json", r))
+	testutil.Require(t, report.WriteHTML(io.Discard, r))
+}
+
+func TestSWIMStudyEndsWithoutProbes(t *testing.T) {
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute) // ends only a hang
+	defer stop()
+	settings := setting.Settings{{Name: "probe_interval", Value: "0s"}}
+	_, err := swimStudy.Run(ctx, Setup{Seed: 1, Nodes: []int{4}, Runs: 1, Settings: settings})
+	if err == nil || !strings.Contains(err.Error(), "probe_interval") {
+		t.Errorf("got %v, want an error that names the setting", err)
 	}
 }
 

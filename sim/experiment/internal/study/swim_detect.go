@@ -2,6 +2,7 @@ package study
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -39,6 +40,9 @@ func firstDetections(ctx context.Context, seed uint64, nodes, victims, count int
 				return periods, err
 			}
 			groups++
+		}
+		if w.Config().Swim.ProbeInterval == 0 { // the loop would never end
+			return periods, errors.New("no probe can fail with probe_interval=0s")
 		}
 		clear(first)
 		at := w.Now() + time.Duration(rng.Float64()*float64(swimPeriod))
