@@ -16,15 +16,19 @@ import (
 
 // runEvent sends a user event.
 func (c *conn) runEvent(seq uint64, q eventRequest) error {
-	_, err := c.sendAndReply(seq, func() error { return c.server.backend.UserEvent(c.ctx, q.Name, q.Payload, q.Coalesce) })
+	_, err := c.sendAndReply(seq, func(ctx context.Context) error {
+		return c.server.backend.UserEvent(ctx, q.Name, q.Payload, q.Coalesce)
+	})
 	return err
 }
 
 // sendAndReply calls send, which sends an event or a query, and replies with its result. It holds
 // the output lock meanwhile, so that a stream of this client shows the event after the reply.
-func (c *conn) sendAndReply(seq uint64, send func() error) (rejected, err error) {
+func (c *conn) sendAndReply(seq uint64, send func(context.Context) error) (rejected, err error) {
 	err = c.sendReply(func(p *chunkWriter) {
-		rejected = send()
+		// A client that exits without reading its replies resets the connection. That must not
+		// cancel an event or a query that waits for the first join.
+		rejected = send(c.server.ctx)
 		p.buf = appendReplyHeader(p.buf, replyHeader{Error: errorText(rejected), Seq: seq})
 	})
 	return rejected, err
@@ -42,8 +46,8 @@ func (c *conn) runQuery(seq uint64, q queryRequest) error {
 		return c.reply(seq, fmt.Sprintf(textTooManyQueries, n))
 	}
 	var answers Answers
-	rejected, err := c.sendAndReply(seq, func() (err error) {
-		answers, err = c.server.backend.Query(c.ctx, q.params())
+	rejected, err := c.sendAndReply(seq, func(ctx context.Context) (err error) {
+		answers, err = c.server.backend.Query(ctx, q.params())
 		return err
 	})
 	if rejected != nil {

@@ -136,6 +136,41 @@ func TestBrokenConnectionCancels(t *testing.T) {
 	}
 }
 
+// waitingBackend holds events and queries for a second, like an agent before its first join.
+type waitingBackend struct {
+	fakeBackend
+	results chan error
+}
+
+func (b *waitingBackend) UserEvent(ctx context.Context, _ string, _ []byte, _ bool) error {
+	b.results <- nil
+	select {
+	case <-ctx.Done():
+	case <-time.After(time.Second):
+	}
+	b.results <- ctx.Err()
+	return ctx.Err()
+}
+
+func (b *waitingBackend) Query(ctx context.Context, _ eventbus.QueryParams) (Answers, error) {
+	return answered(), b.UserEvent(ctx, "", nil, false)
+}
+
+func TestBrokenConnectionCancelsNoEventOrQuery(t *testing.T) {
+	for command, body := range map[string][]byte{"event": encode(eventRequest{Name: "a"}), "query": encode(queryRequest{Name: "a"})} {
+		backend := &waitingBackend{results: make(chan error)}
+		_, addr := startServer(t, backend, ServerConfig{})
+		nc := dialRaw(t, addr)
+		send(t, nc, handshake(1), requestOf(command, 2, body))
+		<-backend.results
+		_ = nc.SetLinger(0) // Close resets the connection
+		_ = nc.Close()
+		if err := <-backend.results; err != nil {
+			t.Errorf("%s: got %v", command, err)
+		}
+	}
+}
+
 func TestCloseCancelsAndWaits(t *testing.T) {
 	started := make(chan struct{})
 	over := false
