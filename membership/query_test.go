@@ -315,3 +315,22 @@ func TestLargeResponseArrivesOrIsCounted(t *testing.T) {
 		testutil.Want(t, fmt.Sprintf("%+v: counted", test), h.errorCounters()["answers_unsent"], uint64(test.unsent))
 	}
 }
+
+func TestCopiesForAFirewalledSenderLeaveStreamsForJoins(t *testing.T) {
+	w := newWorld(t, 51, 2, func(c *Config) { c.QueryResponseSizeLimit, c.Swim.StreamTimeout = 8000, time.Minute })
+	w.joinAll()
+	sender, h, other := w.hosts[0], w.hosts[1], w.addHost()
+	other.start()
+	w.silent = sender
+	const queries = 300
+	for token := range Token(queries) {
+		sender.ask(token+1, QueryParams{Name: "who", Nodes: []string{h.name}, Timeout: time.Minute})
+	}
+	w.waitFor(time.Minute, "the queries arrive", func() bool { return len(h.queries) == queries })
+	for _, e := range h.queries {
+		testutil.Require(t, h.Respond(w.now, e.QueryID(), make([]byte, 2000)))
+	}
+	h.drain()
+	w.run(time.Second)
+	testutil.Want(t, "joined", h.join(other).Joined, 1)
+}

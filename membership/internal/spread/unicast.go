@@ -14,6 +14,11 @@ import (
 // so this limits what one batch of received packets can cause.
 const unicastsMax = 16384
 
+// copyStreamsMax is the number of open streams at which SendCopy gives up. If a firewall drops TCP
+// to a member that sends many queries, the copies would otherwise take all streams of the node,
+// and joins and push/pulls with healthy members would fail.
+const copyStreamsMax = 128
+
 // unicast is a message to one address. It is sent by a separate call, since another input to the
 // failure detector would overwrite the bytes of effects that the driver has not taken yet.
 type unicast struct {
@@ -22,6 +27,7 @@ type unicast struct {
 	message []byte // nil: a ping for name
 	name    string
 	stream  bool
+	isCopy  bool // see SendCopy
 	gossip  bool // message is a local query that has waited; see Hold
 }
 
@@ -33,6 +39,11 @@ func (g *Sender) Send(now time.Time, to netip.AddrPort, m []byte, stream bool) {
 // SendAfter is Send with a delay.
 func (g *Sender) SendAfter(now time.Time, delay time.Duration, to netip.AddrPort, m []byte, stream bool) {
 	g.queueUnicast(now, unicast{to: to, message: bytes.Clone(m), stream: stream}, delay)
+}
+
+// SendCopy is SendAfter over a stream, for a message that is also sent in a packet.
+func (g *Sender) SendCopy(now time.Time, delay time.Duration, to netip.AddrPort, m []byte) {
+	g.queueUnicast(now, unicast{to: to, message: bytes.Clone(m), stream: true, isCopy: true}, delay)
 }
 
 // Hold keeps a copy of a local query. Flush returns it after the delay.
@@ -92,6 +103,8 @@ func (g *Sender) flush(now time.Time) (held []byte) {
 			return u.message
 		case u.message == nil:
 			err = g.node.Ping(now, u.name, u.to)
+		case u.isCopy && len(g.streams) >= copyStreamsMax:
+			err = swim.ErrBusy
 		case u.stream:
 			err = g.sendStream(now, u.to, u.message)
 		default:
