@@ -74,6 +74,20 @@ func (qs *Service) mergeAbsent(r *eventbus.KeyResult, absentMax int) {
 	})
 }
 
+// nameUnasked adds the members that were absent at the start of q and have returned since without
+// responding. The operation did not wait for them, and the table no longer shows that they missed it.
+func (qs *Service) nameUnasked(q *runningQuery) {
+	for _, m := range q.members {
+		switch {
+		case !qs.table.IsPresent(m.Name) || slices.Contains(q.returned, m.Name):
+		case m.Status == eventbus.StatusFailed:
+			q.keys.Failed = insert(q.keys.Failed, m.Name)
+		case m.Status == eventbus.StatusLeft:
+			q.keys.Left = insert(q.keys.Left, m.Name)
+		}
+	}
+}
+
 // union returns the sorted names that are in any of the lists.
 func union(lists ...[]string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
