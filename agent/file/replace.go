@@ -18,7 +18,8 @@ import (
 // overwritten instead if no other file can be created in its directory, if it belongs to another
 // user, or if it is a mount point. An existing file keeps its mode and owner, and on Linux its ACL
 // and extended attributes. A new one can be read by its owner only. Symbolic links are followed,
-// also to a file that does not exist yet. Several processes may replace a file concurrently.
+// also to a file that does not exist yet. Except on Windows, several processes may replace a file
+// concurrently.
 //
 // If this process can neither keep the owner of a file nor overwrite it, but can create files in
 // its directory, the file gets the owner and the mode of a new one. In a container that does not

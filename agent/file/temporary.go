@@ -19,6 +19,8 @@ import (
 const (
 	// randomDigits is the number of hexadecimal digits that end the name of a temporary file.
 	randomDigits = 16
+	// nameBytesMax is the length of the longest name on common file systems.
+	nameBytesMax = 255
 	// temporaryAttempts limits how often a temporary file is written. Each concurrent writer can
 	// spoil one attempt.
 	temporaryAttempts = 16
@@ -33,7 +35,7 @@ func withTemporary(stem string, content []byte, publish func(temporary string) e
 	}
 	for range temporaryAttempts {
 		var f *os.File
-		name := fmt.Sprintf("%s-%0*x", stem, randomDigits, rand.Uint64())
+		name := fmt.Sprintf("%s%0*x", prefixFor(stem), randomDigits, rand.Uint64())
 		if f, err = openNew(name); err != nil {
 			return withStableName(err, name, stem)
 		}
@@ -50,13 +52,22 @@ func withTemporary(stem string, content []byte, publish func(temporary string) e
 	return err
 }
 
+// prefixFor returns the path of stem's temporary files without their digits.
+func prefixFor(stem string) string {
+	dir, name := filepath.Split(stem)
+	if limit := nameBytesMax - randomDigits - 1; len(name) > limit {
+		name = strings.ToValidUTF8(name[:limit], "")
+	}
+	return dir + name + "-"
+}
+
 // removeLeftovers removes the temporary files that are not in use. Versions before 1.0.0 named
 // their file stem.
 func removeLeftovers(stem string) error {
 	if err := os.Remove(stem); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	dir, prefix := filepath.Split(stem + "-")
+	dir, prefix := filepath.Split(prefixFor(stem))
 	entries, _ := os.ReadDir(dir + ".") // a directory that cannot be listed may still be writable
 	for _, e := range entries {
 		digits, hasPrefix := strings.CutPrefix(e.Name(), prefix)

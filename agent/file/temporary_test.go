@@ -100,3 +100,7 @@ func TestRepeatedFailureHasTheSameText(t *testing.T) {
 		t.Errorf("got %v, and then %v", first, second)
 	}
 }
+
+func TestFileWithALongNameIsReplaced(t *testing.T) {
+	testutil.Require(t, Replace(filepath.Join(t.TempDir(), strings.Repeat("ü", 125)), nil))
+}
