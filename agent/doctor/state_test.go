@@ -327,3 +327,9 @@ func TestWarningsOfTheStartAreRepeated(t *testing.T) {
 		wantFindings(t, a, Options{}, "start", "")
 	})
 }
+
+func TestUnsentMessagesDoNotBlameASender(t *testing.T) {
+	for names, want := range map[string]bool{"answers_unsent": false, "answers_unsent events_unsent": false, "answers_unsent events_refused": true} {
+		testutil.Want(t, names, strings.Contains(limitsRemedy(strings.Fields(names)), "find the sender"), want)
+	}
+}
