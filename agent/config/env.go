@@ -234,7 +234,11 @@ func (c Config) EnvWarnings(environ []string) []string {
 				}
 			// Start scripts have variables of their own with such names, and pass them as flags.
 			case value != "" && k.resembles(name) && c.seemsUnset(k, name, value):
-				warnings = append(warnings, fmt.Sprintf("ignoring environment variable %s; did you mean %s?", name, k.variable()))
+				warning := fmt.Sprintf("ignoring environment variable %s; did you mean %s?", name, k.variable())
+				if k.negated && name == k.flagVariable() {
+					warning += " It takes the opposite value."
+				}
+				warnings = append(warnings, warning)
 			}
 		}
 	}
@@ -261,13 +265,24 @@ func (c Config) seemsUnset(k key, name, value string) bool {
 		if c.NodeName != "" {
 			_ = defaults.SetDefaultNodeName() // without a host name, c.NodeName is not the default
 		}
-	case "encrypt_key": // a script may have written the key to a file
-		return c.EncryptKey == "" && c.EncryptKeyFile == "" && !exists(c.KeyringFile)
+	case "tags":
+		if name == k.flagVariable() && !strings.Contains(value, "=") {
+			return false // SERF_TAG may name the version of an image
+		}
+	case "encrypt_key": // a script may have written the key to a file, or use the variable as a switch
+		isOn, err := strconv.ParseBool(value)
+		return (isOn || err != nil) && c.EncryptKey == "" && c.EncryptKeyFile == "" && !exists(c.KeyringFile)
 	case "start_join": // a script may have split the value for -retry-join, or added a port
-		isPassed := func(addr string) bool { return strings.Contains(value, addr) || strings.Contains(addr, value) }
+		isPassed := func(addr string) bool { return hasAddress(value, addr) || hasAddress(addr, value) }
 		return len(c.StartJoin) == 0 && !slices.ContainsFunc(c.RetryJoin, isPassed)
 	}
 	return equal(k.field(&c), k.field(&defaults))
+}
+
+// hasAddress reports whether text contains addr, other than as part of a longer name or number.
+func hasAddress(text, addr string) bool {
+	matches, _ := regexp.MatchString(`(^|[^\w.-])`+regexp.QuoteMeta(addr)+`($|[^\w.-])`, text)
+	return matches
 }
 
 // flagVariable returns the name that a user would guess from the flag of k, such as SERF_JOIN for

@@ -199,7 +199,9 @@ func TestVariablesNamedAfterFlagsCauseWarnings(t *testing.T) {
 		input{env: "SERF_JOIN=10.0.0.1", want: "variable SERF_JOIN; did you mean SERF_AGENT_START_JOIN?"},
 		input{env: "SERF_JOIN=10.0.0.1", flags: Layer{"retry_join": []string{"10.0.0.2"}}, want: "SERF_AGENT_START_JOIN?"},
 		input{env: "SERF_NODE=web1", want: "SERF_AGENT_NODE_NAME?"},
-		input{env: "SERF_DISABLE_COMPRESSION=true", want: "SERF_AGENT_ENABLE_COMPRESSION?"},
+		input{env: "SERF_DISABLE_COMPRESSION=true", want: "SERF_AGENT_ENABLE_COMPRESSION? It takes the opposite"},
+		input{env: "SERF_JOIN=10.0.0.11", flags: Layer{"retry_join": []string{"10.0.0.1"}}, want: "SERF_AGENT_START_JOIN?"},
+		input{env: "SERF_TAG=role=web", want: "SERF_AGENT_TAGS?"},
 
 		// A start script has passed the variable on.
 		input{env: "SERF_ENCRYPT=hunter2", flags: Layer{"encrypt_key": "hunter2"}},
@@ -209,6 +211,8 @@ func TestVariablesNamedAfterFlagsCauseWarnings(t *testing.T) {
 		input{env: "SERF_JOIN=10.0.0.1", flags: Layer{"retry_join": []string{"10.0.0.1:7946"}}},
 		input{env: "SERF_JOIN=10.0.0.1 10.0.0.2", flags: Layer{"retry_join": []string{"10.0.0.1", "10.0.0.2"}}},
 		input{env: "SERF_SYSLOG=false"},
+		input{env: "SERF_ENCRYPT=false"},
+		input{env: "SERF_TAG=0.8.2"},
 		input{env: "SERF_DISABLE_COMPRESSION=false"},
 		input{env: "SERF_PROFILE=lan", flags: Layer{"profile": "lan"}},
 	)
