@@ -44,6 +44,16 @@ func TestEndOfACrashDoesNotRestartKilledAgents(t *testing.T) {
 	}
 }
 
+func TestEndOfACrashDoesNotEndARush(t *testing.T) {
+	c := combination{scenario: idleScenario, seed: 1, options: []string{"nodes", "3", "for", "20s"}}
+	_, trace := c.run(t, "rush hosts=100% for=20s", "crash hosts=100% at=1ms for=1s")
+	for _, change := range trace {
+		if change.Event == "start" && change.At > 0 && change.At < 20 {
+			t.Errorf("%v starts after %v s", change.Hosts, change.At)
+		}
+	}
+}
+
 func TestScenarioDoesNotRestartAnAgentThatAFaultStops(t *testing.T) {
 	for _, faults := range []string{
 		"depart hosts=100%",
