@@ -34,7 +34,7 @@ func (s *faultSchedule) notes() (notes []string) {
 		case t.noHosts:
 			text = "has no effect, because it has no hosts."
 		case o.obstacle == "":
-			text = "has no effect, because the run ended before it began."
+			text = "never began, because the run ended before its time."
 		default:
 			text = o.obstacle + ". It still counts as injected, and its hosts as affected."
 		}
@@ -91,11 +91,11 @@ func (s *faultSchedule) reachesAgent(f *sim.Fault, i int) bool {
 		return w.Up(i) || keepsDown
 	case sim.FaultWipe, sim.FaultAhead:
 		return w.Up(i) || !gone // the next run finds another disk
-	case sim.FaultLeave, sim.FaultDepart:
+	case sim.FaultLeave, sim.FaultDepart, sim.FaultRush:
 		return takesCommands(i) || (keepsDown && (!w.Up(i) || w.Leaving(i)))
 	case sim.FaultFreeze, sim.FaultBlock, sim.FaultSuspend, sim.FaultReturn:
 		return w.Up(i)
-	case sim.FaultTags, sim.FaultEvents, sim.FaultQuery, sim.FaultBurst, sim.FaultRush:
+	case sim.FaultTags, sim.FaultEvents, sim.FaultQuery, sim.FaultBurst:
 		return takesCommands(i)
 	}
 	return w.Up(i) || downUntil <= end // the fault also acts on an agent that starts before its end

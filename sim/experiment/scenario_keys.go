@@ -59,8 +59,8 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 	}
 	r.Distributions = []Distribution{took.Distribution("Until a key is replaced", "s", len(took.Values)).As("rotation", "Time of a key rotation")}
 	if p.schedule.lostHost() {
-		r.Notes = append(r.Notes, "The rotations have stopped, because a fault has removed a member "+
-			"for good. Unlike serf keys -rotate, this scenario also waits for members that have left.")
+		r.Notes = append(r.Notes, "A fault has removed a member for good, so no further rotation can "+
+			"finish. Unlike serf keys -rotate, this scenario also waits for members that have left.")
 	}
 	p.finish(r, t)
 	return r, nil
