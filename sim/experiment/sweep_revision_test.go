@@ -109,6 +109,7 @@ func TestOldResultsOfOverlappingFaultsAreOutdated(t *testing.T) {
 	for _, c := range []struct{ options, revision, old string }{
 		{`"query", "faults": "query at=1s"`, `,"revision":512`, ""},
 		{`"tags", "loss": "60%"`, `,"revision":1024`, ""},
+		{`"power-off", "bandwidth": "8kbit"`, `,"revision":1024`, ""},
 		{`"idle", "faults": "slow every=1s"`, `,"revision":512`, ""},
 		{`"idle", "faults": "crash; kill at=1s"`, `"revision":520`, `"revision":8`},
 		{`"idle", "faults": "lossy hosts=0%"`, `"revision":768`, `"revision":256`},
