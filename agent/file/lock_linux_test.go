@@ -22,7 +22,8 @@ func TestOverwriteWaitsForAnotherWriterUnlessItIsFrozen(t *testing.T) {
 			testutil.Require(t, err)
 			defer other.Close()
 			tryLock(other)
-			defer time.AfterFunc(holds-time.Nanosecond, func() { _ = unix.Flock(int(other.Fd()), unix.LOCK_UN) }).Stop()
+			fd := int(other.Fd()) // in the timer, this call would race with Close
+			defer time.AfterFunc(holds-time.Nanosecond, func() { _ = unix.Flock(fd, unix.LOCK_UN) }).Stop()
 			start := time.Now()
 			testutil.Require(t, overwrite(path, []byte("new")))
 			testutil.Want(t, "wait", time.Since(start), waits)
