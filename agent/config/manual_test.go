@@ -74,7 +74,7 @@ func manualRows() string {
 		}
 		help := strings.ReplaceAll(k.help, "|", "\\|")
 		if k.negated {
-			help = "`false`, or the flag: " + strings.ToLower(help[:1]) + help[1:]
+			help = "If `false`, or if the flag is given, " + strings.ToLower(help[:1]) + help[1:]
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", k.name, flag, k.manualDefault(), help)
 	}
