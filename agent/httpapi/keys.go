@@ -12,6 +12,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/control"
+	"serf/agent/internal/hangup"
 	"serf/agent/rpc"
 	"serf/eventbus"
 )
@@ -142,7 +143,10 @@ func changeKey(change func(rpc.Backend, context.Context, string) (*agent.KeyResu
 			return badRequest("want a key in base64, or the fingerprint of a key that this agent has")
 		}
 		s.log(r, "change of key %s requested", fingerprint(request.Key))
-		result, err := change(s.cfg.Backend, ctx, request.Key)
+		result, err := change(s.cfg.Backend, hangup.With(ctx, admittedOf(r).input.Done()), request.Key)
+		if errors.Is(err, hangup.ErrNotStarted) {
+			return halfClosed(err.Error())
+		}
 		if result == nil {
 			return agentError(err)
 		}

@@ -29,7 +29,7 @@ func (brokenDoctor) Start(context.Context, doctor.Options) (<-chan doctor.Check,
 }
 
 // startMember starts an agent with keys of 16 equal bytes. It is slow to notice failures.
-func startMember(t *testing.T, name string, fills string) *agent.Agent {
+func startMember(t *testing.T, name string, fills string, changes ...func(*agent.Config)) *agent.Agent {
 	t.Helper()
 	cfg := agent.Default(name)
 	cfg.Bind = netip.MustParseAddrPort("127.0.0.1:0")
@@ -40,6 +40,9 @@ func startMember(t *testing.T, name string, fills string) *agent.Agent {
 	}
 	if keys != nil {
 		cfg.Keyring, _ = envelope.NewKeyring(keys, keys[0])
+	}
+	for _, change := range changes {
+		change(&cfg)
 	}
 	a, err := agent.Start(cfg)
 	if err != nil {

@@ -44,6 +44,14 @@ func notReady(reason error) *problem {
 	return fail(http.StatusServiceUnavailable, "not_ready", "%v", reason).retryIn(time.Second)
 }
 
+// halfClosed is the response to a client that has closed its side of the connection too early. It
+// has no Retry-After: the same request would fail again, and a query would run twice.
+func halfClosed(detail string) *problem {
+	p := fail(http.StatusServiceUnavailable, "busy", "%s", detail)
+	p.Hint = "keep the connection open until the response has arrived"
+	return p
+}
+
 // writeError sends err as a response. An error that is not a problem comes from the agent.
 func writeError(w http.ResponseWriter, err error) {
 	var p *problem

@@ -21,6 +21,9 @@ const (
 	collectedBytesMax = 12 << 20
 )
 
+const textQuerySent = "the query was sent, but the client closed its side of the connection " +
+	"before all responses had arrived"
+
 type queryResponse struct {
 	Event string `json:"event,omitempty"` // only in a stream
 	From  string `json:"from"`
@@ -52,7 +55,11 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request) error {
 		streamQuery(newEventWriter(w), r, q, start)
 		return nil
 	}
-	return s.collectQuery(w, r, q, start)
+	err = s.collectQuery(w, r, q, start)
+	if endedByClient(admittedOf(r).input, err) {
+		return halfClosed(textQuerySent)
+	}
+	return err
 }
 
 // collectQuery sends all replies of a query together.
@@ -110,6 +117,9 @@ func streamQuery(out *eventWriter, r *http.Request, q rpc.Answers, start time.Ti
 		reply, err := q.Next(ctx)
 		cancel()
 		switch {
+		case admittedOf(r).input.Err() != nil:
+			out.message("", encode(map[string]string{"event": "error", "message": textQuerySent}))
+			return
 		case r.Context().Err() != nil:
 			return
 		case errors.Is(err, context.DeadlineExceeded):

@@ -36,6 +36,7 @@ type conn struct {
 	out             output             // shared
 	ctx             context.Context    // shared; for operations of this client
 	cancel          context.CancelFunc // shared
+	inputEnded      chan struct{}      // shared; closed after the last request was read
 	unauthenticated atomic.Bool        // shared; not logged in yet
 	handshakeDone   bool
 	authed          bool
@@ -58,6 +59,7 @@ func newConn(s *Server, nc net.Conn, number uint64) *conn {
 	c.pace.Conn, c.in = nc, bufio.NewReader(&c.pace)
 	c.out = output{net: &c.pace, timeout: s.cfg.WriteTimeout, writeLock: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	c.inputEnded = make(chan struct{})
 	c.unauthenticated.Store(true)
 	c.peer, c.origin = nc.RemoteAddr().String(), Origin(nc.RemoteAddr())
 	c.grant, c.subscriptions.streams = c.anonymous(), make(map[uint64]*subscription)
@@ -72,6 +74,7 @@ func (c *conn) serve() {
 	for err == nil {
 		err = c.serveOne()
 	}
+	close(c.inputEnded)
 	c.endRequest()
 	c.awaitReplies(err)
 	c.closeLogged.Do(func() { c.logClose(err) })

@@ -7,6 +7,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/control"
+	"serf/agent/internal/hangup"
 )
 
 // changeKey returns the handler of install-key, use-key or remove-key.
@@ -19,7 +20,7 @@ func changeKey(change func(Backend, context.Context, string) (*agent.KeyResult, 
 		if _, err := base64.StdEncoding.DecodeString(q.Key); err != nil {
 			return c.replyKeys(h.Seq, nil, err, false)
 		}
-		result, err := change(c.server.backend, c.keyContext(h), q.Key)
+		result, err := change(c.server.backend, hangup.With(c.keyContext(h), c.inputEnded), q.Key)
 		return c.replyKeys(h.Seq, result, err, false)
 	}}
 }
