@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,9 @@ const (
 	// quotedBytesMax is the maximum length of an error message of a program that an error quotes.
 	quotedBytesMax = 200
 )
+
+// ErrEmptyOutput reports that a program succeeded and printed neither an address nor a message.
+var ErrEmptyOutput = errors.New("the program printed no addresses")
 
 var errStuck = errors.New("the program has exceeded its time, and has processes that cannot be killed; it runs again when they have exited")
 
@@ -54,23 +58,27 @@ func (s Source) run(ctx context.Context, timeout time.Duration) ([]Entry, error)
 	if err == errStuck {
 		return nil, err
 	}
-	switch reason := hideSecrets(stderr.lastLine()); {
+	reason := hideSecrets(stderr.lastLine())
+	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case err != nil && reason != "":
 		return nil, fmt.Errorf("%w: %s", err, reason)
 	case err != nil:
 		return nil, s.redactStartError(err)
-	case len(bytes.TrimSpace(stdout.text)) == 0 && reason != "":
-		return nil, fmt.Errorf("the program printed no addresses: %s", reason)
-	case len(bytes.TrimSpace(stdout.text)) == 0:
-		return nil, errors.New("the program printed no addresses")
 	}
 	text, err := file.DecodeText(stdout.text)
 	if err != nil {
 		text = stdout.text // parseOutput reports what is wrong with it
 	}
-	return parseOutput(string(text))
+	entries, err := parseOutput(string(text))
+	switch {
+	case err != nil || len(entries) > 0:
+		return entries, err
+	case reason != "":
+		return nil, fmt.Errorf("the program printed no addresses: %s", reason)
+	}
+	return nil, ErrEmptyOutput
 }
 
 // runAlone runs cmd unless an earlier run is left. It does not wait for a program that cannot be
@@ -91,12 +99,19 @@ func (s Source) runAlone(ctx context.Context, cmd *exec.Cmd) error {
 	return <-result
 }
 
+// noAddress contains the words that aws, jq and kubectl print for a host without an address, such as
+// a terminated instance. That host must not invalidate the whole list.
+var noAddress = []string{"None", "null", "<none>"}
+
 func parseOutput(text string) ([]Entry, error) {
 	var entries []Entry
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
 		for _, a := range strings.Fields(line) {
+			if slices.Contains(noAddress, a) {
+				continue
+			}
 			_, hostErr := netip.ParseAddr(strings.Trim(a, "[]"))
 			_, portErr := netip.ParseAddrPort(a)
 			if hostErr != nil && portErr != nil {

@@ -23,6 +23,11 @@ import (
 // of their rounds gets a new answer.
 const programInterval = seedsIntervalShort - time.Second
 
+// programErrorInterval replaces programInterval after an error. Cloud credentials are often not
+// ready at boot, and each retry would otherwise get the first error again, until -retry-max ends
+// the agent.
+const programErrorInterval = 4 * time.Second
+
 // joinList is a join address that stands for any number of members:
 //
 //	dns+NAME[:PORT]  all IP addresses of a host name
@@ -125,7 +130,7 @@ func (l *joinList) lookUp(ctx context.Context, r Resolver) (answer listAnswer) {
 	if l.isProgram() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if time.Since(l.ranAt) < programInterval {
+		if l.lastRunIsCurrent() {
 			return l.lastRun
 		}
 		defer func(start time.Time) {
@@ -140,6 +145,15 @@ func (l *joinList) lookUp(ctx context.Context, r Resolver) (answer listAnswer) {
 		return listAnswer{at: time.Now(), err: fmt.Errorf("failed to resolve %s: %w%s", l.text, err, l.hint(err))}
 	}
 	return listAnswer{entries: entries, at: time.Now()}
+}
+
+// lastRunIsCurrent reports whether the program's last result may be reused. The caller holds l.mu.
+func (l *joinList) lastRunIsCurrent() bool {
+	// An empty list is a valid result, which the first host of a cluster can get for days.
+	if err := l.lastRun.err; err != nil && !errors.Is(err, addrlist.ErrEmptyOutput) {
+		return time.Since(l.lastRun.at) < programErrorInterval
+	}
+	return time.Since(l.ranAt) < programInterval
 }
 
 // sample returns random entries: one more than hostAddrsMax, because this agent may be among them.
