@@ -31,8 +31,8 @@ func resolveAddr(text string) (netip.AddrPort, error) {
 		}
 	}
 	if err != nil {
-		if ip, parseErr := netip.ParseAddr(text); parseErr == nil && ip.Is6() {
-			err = fmt.Errorf("%w (an IPv6 address needs brackets: [%s])", err, ip)
+		if readings := withBrackets(text); readings != "" {
+			err = fmt.Errorf("%w (an IPv6 address needs brackets: %s)", err, readings)
 		}
 		return netip.AddrPort{}, err
 	}
@@ -42,6 +42,24 @@ func resolveAddr(text string) (netip.AddrPort, error) {
 	}
 	ip, err := lookUpHost(host)
 	return netip.AddrPortFrom(ip, uint16(n)), err
+}
+
+// withBrackets returns the correct spellings of an IPv6 address that lacks its brackets, or "". In
+// fd00::12:7946, the last number can be a port or a part of the address.
+func withBrackets(text string) string {
+	ip, err := netip.ParseAddr(text)
+	isAddress := err == nil && ip.Is6()
+	colon := max(strings.LastIndexByte(text, ':'), 0)
+	withPort, err := netip.ParseAddrPort("[" + text[:colon] + "]" + text[colon:])
+	switch hasPort := err == nil; {
+	case isAddress && hasPort:
+		return fmt.Sprintf("%v if %d is the port, otherwise [%v]", withPort, withPort.Port(), ip)
+	case isAddress:
+		return fmt.Sprintf("[%v]", ip)
+	case hasPort:
+		return withPort.String()
+	}
+	return ""
 }
 
 // lookUpHost returns the address of host, which is a name or an address. No host means all IPv4
