@@ -249,6 +249,13 @@ func (c Config) EnvWarnings(environ []string) []string {
 // seemsUnset reports whether k has its default in c, so that no start script has passed value as
 // the flag of k. It returns false if c has that value anyway.
 func (c Config) seemsUnset(k key, name, value string) bool {
+	// A start script may use the variable as a switch, as in SERF_JOIN=no.
+	if slices.Contains([]string{"false", "no", "off"}, strings.ToLower(value)) {
+		if k.kind() != kindBool {
+			return false
+		}
+		value = "false"
+	}
 	if v, err := k.parse(value); err == nil {
 		if k.negated && name == k.flagVariable() {
 			v = !v.(bool)
@@ -272,11 +279,23 @@ func (c Config) seemsUnset(k key, name, value string) bool {
 	case "encrypt_key": // a script may have written the key to a file, or use the variable as a switch
 		isOn, err := strconv.ParseBool(value)
 		return (isOn || err != nil) && c.EncryptKey == "" && c.EncryptKeyFile == "" && !exists(c.KeyringFile)
-	case "start_join": // a script may have split the value for -retry-join, or added a port
-		isPassed := func(addr string) bool { return hasAddress(value, addr) || hasAddress(addr, value) }
-		return len(c.StartJoin) == 0 && !slices.ContainsFunc(c.RetryJoin, isPassed)
+	case "start_join":
+		return value != "0" && len(c.StartJoin) == 0 && !seemsPassed(value, c.RetryJoin)
 	}
 	return equal(k.field(&c), k.field(&defaults))
+}
+
+// seemsPassed reports whether a start script may have derived addrs from value: by splitting it, by
+// adding a port, or by resolving a host name.
+func seemsPassed(value string, addrs []string) bool {
+	isIP := func(addr string) bool {
+		_, ok := literalIP(addr)
+		return ok
+	}
+	hasOnlyNames := !slices.ContainsFunc(strings.Fields(strings.ReplaceAll(value, ",", " ")), isIP)
+	return slices.ContainsFunc(addrs, func(addr string) bool {
+		return hasAddress(value, addr) || hasAddress(addr, value) || (hasOnlyNames && isIP(addr))
+	})
 }
 
 // hasAddress reports whether text contains addr, other than as part of a longer name or number.

@@ -51,10 +51,12 @@ func TestIgnoredVariablesForPathsCauseWarnings(t *testing.T) {
 		{"SERF_CONFIG_FILE=/srv/a.json", nil, "SERF_AGENT_CONFIG_FILE"},
 		{"SERF_CONFIG_FILE=/srv/a.json", packaged, "SERF_AGENT_CONFIG_FILE"},
 		{"SERF_CONFIG_FILE=/etc/serf/a.conf", packaged, "SERF_AGENT_CONFIG_FILE"},
+		{"SERF_CONFIG_FILE=a.json", []string{"/srv/b.json"}, "SERF_AGENT_CONFIG_FILE"},
 		{"SERF_CONFIG_DIR=/etc/serf2", packaged, "SERF_AGENT_CONFIG_DIR"},
 		{"serf_agent_config_dir=/srv", packaged, "SERF_AGENT_CONFIG_DIR"},
 
 		{"SERF_CONFIG_FILE=", nil, ""},
+		{"SERF_CONFIG_FILE=serf.json", packaged, ""},
 		{"SERF_CONFIG_FILE=/etc/serf/a.json", packaged, ""},
 		{"SERF_CONFIG_DIR=/etc/serf/", packaged, ""},
 		{"SERF_CONFIG_FILE=./my file.json", []string{"my file.json"}, ""},
