@@ -184,23 +184,16 @@ func TestMissingResponsesAreReported(t *testing.T) {
 	}
 }
 
-func TestMissingKeyListHintsAtTheSizeLimit(t *testing.T) {
-	for _, tt := range []struct {
-		action    keyAction
-		responses int
-		want      bool
-	}{
-		{keyList, 1, true}, {keyUse, 1, true}, {keyRemove, 1, true},
-		{keyInstall, 1, false}, // no member lists its keys
-		{keyList, 2, false},
-	} {
-		tt.action.run = func(*rpc.Client, context.Context, string) (rpc.KeyResult, error) {
-			return rpc.KeyResult{NumNodes: 2, NumResp: tt.responses}, errors.New("failed")
+// A silent member is usually down. If its key list is too large, its own log names the setting.
+func TestSilentMemberCausesNoHintAboutTheSizeLimit(t *testing.T) {
+	for _, action := range []keyAction{keyList, keyInstall, keyUse, keyRemove} {
+		action.run = func(*rpc.Client, context.Context, string) (rpc.KeyResult, error) {
+			return rpc.KeyResult{NumNodes: 2, NumResp: 1}, errors.New("failed")
 		}
 		k := &keyRun{program: &program{}, json: true}
-		_, err := k.do(tt.action, "key")
-		if hints := strings.Join(k.program.hints, "\n"); err == nil || strings.Contains(hints, "query_response_size_limit") != tt.want {
-			t.Errorf("%s with %d responses: got %v and %q, want the setting: %v", tt.action.flag, tt.responses, err, hints, tt.want)
+		_, err := k.do(action, "key")
+		if hints := strings.Join(k.program.hints, "\n"); err == nil || strings.Contains(hints, "size_limit") {
+			t.Errorf("%s: got %v and %q", action.flag, err, hints)
 		}
 	}
 }
