@@ -49,3 +49,36 @@ func TestNothingIsWrittenUnderTheFinalName(t *testing.T) {
 		t.Errorf("got the events %q", events[:n])
 	}
 }
+
+func TestTemporaryFileIsKeptWhileItIsWritten(t *testing.T) {
+	path, writes := filepath.Join(t.TempDir(), "keyring"), 0
+	original := syncFile
+	defer func() { syncFile = original }()
+	syncFile = func(f *os.File) error {
+		writes++
+		testutil.Require(t, removeLeftovers(path+".tmp")) // as another writer would
+		return original(f)
+	}
+	testutil.Require(t, Replace(path, []byte("keys")))
+	testutil.Want(t, "writes", writes, 1)
+}
+
+// A file that cannot shrink has the content that a crash before the truncation would leave.
+func TestInterruptedOverwriteLeavesValidJSON(t *testing.T) {
+	fd, err := unix.MemfdCreate("keyring", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
+	testutil.NeedFeature(t, "memfd_create", err)
+	f := os.NewFile(uintptr(fd), "keyring")
+	defer f.Close()
+	const old, shorter = `["new key", "old key"]`, `["new key"]`
+	_, err = f.WriteString(old)
+	testutil.Require(t, err)
+	_, err = unix.FcntlInt(f.Fd(), unix.F_ADD_SEALS, unix.F_SEAL_SHRINK)
+	testutil.NeedFeature(t, "file seals", err)
+	if rewrite(f, []byte(shorter), len(old)) == nil {
+		t.Fatal("the file was truncated")
+	}
+	got := make([]byte, len(old))
+	_, err = f.ReadAt(got, 0)
+	testutil.Require(t, err)
+	testutil.Want(t, "content", strings.TrimSpace(string(got)), shorter)
+}

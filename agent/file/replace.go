@@ -15,11 +15,11 @@ import (
 
 // Replace makes content the content of a file. After a crash the file has either its old content or
 // all of the new: a temporary file in its directory is written, synced and renamed. The file is
-// overwritten instead if no other file can be created in its directory, if it belongs to another
-// user, or if it is a mount point. An existing file keeps its mode and owner, and on Linux its ACL
-// and extended attributes. A new one can be read by its owner only. Symbolic links are followed,
-// also to a file that does not exist yet. Except on Windows, several processes may replace a file
-// concurrently.
+// overwritten instead if no other file can be created or removed in its directory, if it belongs to
+// another user, or if it is a mount point. An existing file keeps its mode and owner, and on Linux
+// its ACL and extended attributes. A new one can be read by its owner only. Symbolic links are
+// followed, also to a file that does not exist yet. Except on Windows, several processes may replace
+// a file concurrently.
 //
 // If this process can neither keep the owner of a file nor overwrite it, but can create files in
 // its directory, the file gets the owner and the mode of a new one. In a container that does not
@@ -51,12 +51,15 @@ func replace(path, stem string, content []byte, mode fs.FileMode) error {
 	if err := checkNotDevice(path); err != nil {
 		return err
 	}
-	err := withTemporary(stem, content, func(temporary string) error {
-		if err := imitate(temporary, path, mode); err != nil {
-			return err
-		}
-		return os.Rename(temporary, path)
-	})
+	err := os.Remove(stem) // the temporary file of versions before 1.0.0
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = withTemporary(stem, content, func(temporary string) error {
+			if err := imitate(temporary, path, mode); err != nil {
+				return err
+			}
+			return os.Rename(temporary, path)
+		})
+	}
 	switch {
 	case err == nil:
 		return SyncDir(filepath.Dir(path))
@@ -151,8 +154,11 @@ func openNew(path string) (*os.File, error) {
 // writeSynced writes to f, waits until it is on the disk, and closes it.
 func writeSynced(f *os.File, content []byte) error {
 	_, err := f.Write(content)
-	return errors.Join(err, f.Sync(), f.Close())
+	return errors.Join(err, syncFile(f), f.Close())
 }
+
+// syncFile is replaced by tests, to act while a file is being written.
+var syncFile = (*os.File).Sync
 
 const (
 	// lockTimeout is how long overwrite waits for another writer, which may be frozen.

@@ -61,22 +61,36 @@ func prefixFor(stem string) string {
 	return dir + name + "-"
 }
 
-// removeLeftovers removes the temporary files that are not in use. Versions before 1.0.0 named
-// their file stem.
+// removeLeftovers removes the temporary files that are not in use. It returns fs.ErrPermission if it
+// may not remove one, as in an append-only directory. Each write would otherwise leave another file
+// there, with keys that have been removed from the keyring.
 func removeLeftovers(stem string) error {
-	if err := os.Remove(stem); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
 	dir, prefix := filepath.Split(prefixFor(stem))
-	entries, _ := os.ReadDir(dir + ".") // a directory that cannot be listed may still be writable
-	for _, e := range entries {
-		digits, hasPrefix := strings.CutPrefix(e.Name(), prefix)
-		isRandom := len(digits) == randomDigits && strings.Trim(digits, "0123456789abcdef") == ""
-		if hasPrefix && isRandom && e.Type().IsRegular() && !isLocked(dir+e.Name()) {
-			_ = os.Remove(dir + e.Name())
+	for _, name := range namesIn(dir + ".") {
+		digits, hasPrefix := strings.CutPrefix(name, prefix)
+		if !hasPrefix || len(digits) != randomDigits || strings.Trim(digits, "0123456789abcdef") != "" {
+			continue
+		}
+		if info, err := os.Lstat(dir + name); err != nil || !info.Mode().IsRegular() || isLocked(dir+name) {
+			continue
+		}
+		if err := os.Remove(dir + name); errors.Is(err, fs.ErrPermission) {
+			return err
 		}
 	}
 	return nil
+}
+
+// namesIn returns the names in a directory. Unlike os.ReadDir, it does not spend time on sorting
+// them. It ignores errors, because a directory that cannot be listed may still be writable.
+func namesIn(dir string) []string {
+	d, err := os.Open(dir)
+	if err != nil {
+		return nil
+	}
+	defer d.Close()
+	names, _ := d.Readdirnames(0)
+	return names
 }
 
 // withStableName returns err with stem in place of name. On a full disk, each attempt would

@@ -104,3 +104,10 @@ func TestRepeatedFailureHasTheSameText(t *testing.T) {
 func TestFileWithALongNameIsReplaced(t *testing.T) {
 	testutil.Require(t, Replace(filepath.Join(t.TempDir(), strings.Repeat("ü", 125)), nil))
 }
+
+func TestCreationKeepsAFileOfTheUser(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "keyring")
+	testutil.WriteFile(t, path+".tmp", "notes")
+	testutil.Require(t, Create(path, []byte("keys")))
+	testutil.CheckFile(t, path+".tmp", "notes")
+}
