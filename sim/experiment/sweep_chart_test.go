@@ -73,3 +73,26 @@ func TestCSVOfASweepNamesItsStatistic(t *testing.T) {
 		}
 	}
 }
+
+func TestLogarithmicAxisIsLabelled(t *testing.T) {
+	for values, want := range map[string]bool{"[1, 2, 8]": true, "[1, 2, 4]": false} {
+		text := `{"scenario": "idle", "nodes": 3, "for": "2s", "suspicion_mult": ` + values + `}`
+		overview, _, err := Summarize(bytes.NewReader(runSweep(t, text)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var page strings.Builder
+		if err := WriteHTML(&page, overview); err != nil {
+			t.Fatal(err)
+		}
+		c := Charts(overview)[0]
+		for format, drawn := range map[string]string{"HTML": page.String(), "SVG": c.SVG(nil)} {
+			if strings.Contains(drawn, "suspicion_mult, logarithmic axis</text>") != want {
+				t.Errorf("%s, %s: want a logarithmic axis: %t", values, format, want)
+			}
+		}
+		if csv := c.CSV(nil); !strings.Contains(csv, "x: suspicion_mult\n") {
+			t.Errorf("%s: the axis has another name in\n%s", values, csv)
+		}
+	}
+}

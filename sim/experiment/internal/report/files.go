@@ -24,6 +24,8 @@ func Charts(reports ...*Report) (list []NamedChart) {
 			c.Key = keys.unique(c.FileKey())
 			if len(group) > besideMax && len(c.Series) > besideMax {
 				list = append(list, NamedChart{name, origin, crowded{&c}})
+			} else if c.X.Log {
+				list = append(list, NamedChart{name, origin, logarithmic{&c}})
 			} else {
 				list = append(list, NamedChart{name, origin, &c})
 			}
@@ -73,8 +75,26 @@ type crowded struct{ *chart.Chart }
 
 // SVG draws the first variants, and counts the others in the legend.
 func (c crowded) SVG(origin []string) string {
-	drawn := *c.Chart
+	drawn := withScaleNamed(*c.Chart)
 	rest := chart.Series{Name: fmt.Sprintf("%d of %d variants; the CSV file has all", besideMax, len(c.Series))}
 	drawn.Series = append(slices.Clone(c.Series[:besideMax]), rest)
 	return drawn.SVG(origin)
+}
+
+// logarithmic is a chart with a logarithmic x axis. Only the drawing says so, because the values in
+// the CSV file do not depend on the scale.
+type logarithmic struct{ *chart.Chart }
+
+func (c logarithmic) SVG(origin []string) string {
+	drawn := withScaleNamed(*c.Chart)
+	return drawn.SVG(origin)
+}
+
+// withScaleNamed adds the scale to the label of a logarithmic x axis. Ticks such as 1, 2 and 5 do
+// not reveal that scale, which turns a straight line into a curve.
+func withScaleNamed(c chart.Chart) chart.Chart {
+	if c.X.Log {
+		c.X.Label += ", logarithmic axis"
+	}
+	return c
 }

@@ -201,8 +201,9 @@ func writeCharts(b *strings.Builder, heading string, charts []chart.Chart) {
 		return
 	}
 	fmt.Fprintf(b, "<h3>%s</h3>\n<div class=\"charts\">\n", heading)
-	for i := range charts {
-		b.WriteString(charts[i].HTML())
+	for _, c := range charts {
+		c = withScaleNamed(c)
+		b.WriteString(c.HTML())
 	}
 	b.WriteString("</div>\n")
 }
