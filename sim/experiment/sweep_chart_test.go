@@ -2,6 +2,8 @@ package experiment
 
 import (
 	"bytes"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -93,6 +95,29 @@ func TestLogarithmicAxisIsLabelled(t *testing.T) {
 		}
 		if csv := c.CSV(nil); !strings.Contains(csv, "x: suspicion_mult\n") {
 			t.Errorf("%s: the axis has another name in\n%s", values, csv)
+		}
+	}
+}
+
+func TestLabelsOfAnOverviewDoNotReferToOtherRows(t *testing.T) {
+	reference := regexp.MustCompile(`\b(them|these|then|the same)\b`)
+	const format = `{"scenario": %q, "nodes": [3, 4], "for": "2s", "faults": "crash for=1s"}`
+	for _, s := range Scenarios() {
+		overview, _, err := Summarize(bytes.NewReader(runSweep(t, fmt.Sprintf(format, s.Name))))
+		if err != nil || len(overview.Tables) == 0 {
+			t.Fatalf("%s: no tables: %v", s.Name, err)
+		}
+		var labels []string
+		for _, table := range overview.Tables {
+			labels = slices.Concat(labels, table.Head, slices.Concat(table.Rows...))
+		}
+		for _, c := range overview.Charts {
+			labels = append(labels, c.Title)
+		}
+		for _, label := range labels {
+			if reference.MatchString(label) {
+				t.Errorf("%s: %q needs the row before it", s.Name, label)
+			}
 		}
 	}
 }

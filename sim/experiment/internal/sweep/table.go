@@ -81,7 +81,7 @@ func columnsOf(found []*summary) (columns []column) {
 			k := slices.IndexFunc(columns, func(c column) bool { return c.name == f.Name })
 			if k < 0 {
 				k = len(columns)
-				columns = append(columns, column{name: f.Name, label: f.Label(), figures: slices.Repeat([]report.Figure{{Value: math.NaN()}}, len(found))})
+				columns = append(columns, column{name: f.Name, label: report.Standalone(f.Label()), figures: slices.Repeat([]report.Figure{{Value: math.NaN()}}, len(found))})
 			}
 			columns[k].figures[i] = sum.figure(f)
 		}
