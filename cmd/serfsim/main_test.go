@@ -309,7 +309,7 @@ func TestInvalidCommandLinesAreReported(t *testing.T) {
 		{[]string{"run", "-nodes", "1", "crash"}, "1 is not between 2"},
 		{[]string{"run", "-latency", "50", "crash"}, `-latency: "50" is not a duration, such as 10m or 500ms`},
 		{[]string{"plan", "-faults", "freeze hosts=400", "-nodes", "10"}, "there are only 10 members"},
-		{[]string{"run", "-faults", "freeze at=10m", "-for", "1m", "faults"}, "only 1m0s are measured"},
+		{[]string{"run", "-faults", "freeze at=10m", "-for", "1m", "faults"}, "must begin within -for, which is 1m0s"},
 		{[]string{"run", "-zones", "20", "-nodes", "10", "crash"}, "20 zones are too many for 10 members"},
 		{[]string{"run", "-set", "probe_intervall=2s", "crash"}, `-set: unknown parameter "probe_intervall": use awareness_max_multiplier, `},
 		{[]string{"plan", "-set", "probe_interval=100ms"}, "probe_timeout 500ms must be less than probe_interval 100ms"},

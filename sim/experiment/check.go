@@ -59,7 +59,8 @@ func (p *Params) Check() error {
 			return fmt.Errorf("faults: %v hosts=%d: there are only %d members to choose from", t.Kind, t.Hosts, n)
 		}
 		if p.For > 0 && t.At >= p.For {
-			return fmt.Errorf("faults: %v at=%v: only %v are measured; use a longer -for", t.Kind, t.At, p.For.Round(time.Millisecond))
+			return fmt.Errorf("faults: %v at=%v: a fault must begin within -for, which is %v; "+
+				"use a longer -for", t.Kind, t.At, p.For.Round(time.Millisecond))
 		}
 	}
 	return nil
