@@ -91,3 +91,25 @@ func TestHashiCorpRulesCountLeftMembersInASuspicion(t *testing.T) {
 		t.Errorf("first report after %v s, want more than 8", f.Value)
 	}
 }
+
+func TestPartitionWithoutMembersOnOneSideIsNotMeasured(t *testing.T) {
+	// The partition separates the first two of five hosts, which are zone 1.
+	for faults, want := range map[string]bool{
+		"kill zone=1":              false,
+		"depart zone=1":            false,
+		"kill zone=2; kill zone=3": false,
+		"kill zone=1 hosts=1":      true,
+		"kill zone=2":              true,
+		"crash zone=1 for=1h":      true,
+		"replace zone=1 for=1s":    true,
+	} {
+		for key, s := range map[string]Scenario{
+			"agreement": partitionScenario, "partition_agreement": planScenario,
+		} {
+			r := runWithOptions(t, s, "nodes", "5", "zones", "3", "faults", faults)
+			if f := figureByKey(r, key); f.Measured() != want || hasNote(r, "on one side") == want {
+				t.Errorf("%s, %s: %v s, notes %q", s.Name, faults, f.Value, r.Notes)
+			}
+		}
+	}
+}

@@ -121,3 +121,15 @@ func TestOldResultsOfOverlappingFaultsAreOutdated(t *testing.T) {
 		}
 	}
 }
+
+func TestOldPartitionsAreOutdatedIfASideCanBeLost(t *testing.T) {
+	for fault, want := range map[string]bool{
+		"kill hosts=2": true, "depart hosts=2": true, "kill": false, "crash hosts=2": false,
+	} {
+		text := `{"scenario": "partition", "seeds": "1..2", "nodes": 5, "faults": "` + fault + `"}`
+		notes, _ := resumedNotes(t, text, `"revision":2064`, `"revision":16`)
+		if strings.Contains(notes, "come from a version") != want {
+			t.Errorf("%s: notes %q, want a warning: %t", fault, notes, want)
+		}
+	}
+}
