@@ -174,3 +174,22 @@ func firstDifference(got, want []string) int {
 	}
 	return -1
 }
+
+func TestManualNamesTheCommandsWithoutFormats(t *testing.T) {
+	page, err := os.ReadFile(simulationPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, help, _ := call(t, t.Context(), "-h")
+	_, commands, _ := strings.Cut(help, "COMMANDS:")
+	var without []string
+	for _, m := range regexp.MustCompile(`(?m)^   ([a-z]+)  `).FindAllStringSubmatch(commands, -1) {
+		if _, options, _ := call(t, t.Context(), m[1], "-h"); !strings.Contains(options, "-format") {
+			without = append(without, "`"+m[1]+"`")
+		}
+	}
+	want := "Every command except " + strings.Join(without, " and ") + " can print"
+	if !strings.Contains(strings.Join(strings.Fields(string(page)), " "), want) {
+		t.Errorf("the page does not say %q", want)
+	}
+}
