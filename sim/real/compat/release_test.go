@@ -9,7 +9,7 @@ import (
 
 // lastUntagged is the last release before 1.0.0, in the first row of the table in
 // docs/reference/upgrade.md. Later releases have tags.
-const lastUntagged = "918c064d"
+const lastUntagged = "a038d6ae"
 
 // wrongResults has, by release and test, the entries that the working tree corrects. Any other
 // difference is a break. A release is named as lastRelease returns it, such as "source/v1.0.0".
