@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"serf/cmd/internal/tty"
 	"serf/sim/experiment"
 )
 
@@ -21,7 +22,7 @@ const barWidth = 24
 const columnsDefault = 80
 
 // progress shows the progress and the remaining time of a run on one line of a terminal. It writes
-// nothing to other outputs.
+// nothing to other outputs, or while the program runs in the background.
 type progress struct {
 	w        io.Writer
 	terminal bool
@@ -43,7 +44,10 @@ func (p *progress) show(now experiment.Progress) {
 	if t.Sub(p.shown) < progressInterval {
 		return
 	}
-	p.shown, p.dirty = t, true
+	p.shown, p.dirty = t, !tty.InBackground(p.w)
+	if !p.dirty {
+		return
+	}
 	// Only the last row of a wrapped line could be erased, so each update would leave a row behind.
 	// Some terminals wrap as soon as the last column is filled.
 	fmt.Fprintf(p.w, "\r\x1b[K%.*s", p.columns()-1, progressLine(now, t.Sub(p.began)))
@@ -59,10 +63,10 @@ func (p *progress) columns() int {
 
 // clear removes the line.
 func (p *progress) clear() {
-	if p.dirty {
+	if p.dirty && !tty.InBackground(p.w) {
 		fmt.Fprint(p.w, "\r\x1b[K")
-		p.dirty = false
 	}
+	p.dirty = false
 }
 
 // progressLine formats the line for a run that has taken some time so far.

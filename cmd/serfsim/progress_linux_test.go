@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -43,5 +45,30 @@ func TestProgressLineFitsTheTerminal(t *testing.T) {
 		testutil.Require(t, err)
 		wantLine := "\r\x1b[K" + strings.Repeat("µ", want) + "$"
 		testutil.Want(t, fmt.Sprint("line with ", columns, " columns"), line, wantLine)
+	}
+}
+
+func TestProgressLineAppearsOnlyInForeground(t *testing.T) {
+	if what := os.Getenv("TEST_PROGRESS"); what != "" { // in a job of the shell below
+		p := newProgress(os.Stderr)
+		p.show(experiment.Progress{What: what})
+		p.dirty = true // as after Ctrl-Z and bg
+		p.clear()
+		return
+	}
+	testutil.NeedPrograms(t, "bash")
+	terminal, screen := openTerminal(t)
+	self, err := os.Executable()
+	testutil.Require(t, err)
+	shell := exec.Command("bash", "-c", `set -m; export TERM=xterm
+		TEST_PROGRESS=background "$@" & wait
+		TEST_PROGRESS=foreground "$@"; printf '\0' >&2`, "bash", self, "-test.run=^"+t.Name()+"$")
+	shell.Stdin, shell.Stderr = terminal, terminal
+	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	testutil.Require(t, shell.Run())
+	text, err := screen.ReadString(0)
+	testutil.Require(t, err)
+	if !strings.Contains(text, "\r\x1b[Kforeground\r\x1b[K") || strings.Count(text, "\x1b[K") != 2 {
+		t.Errorf("got %q, want only the line of the foreground job", text)
 	}
 }
