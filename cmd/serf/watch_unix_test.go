@@ -136,6 +136,7 @@ func TestWatchRestoresTerminal(t *testing.T) {
 		{"q", func() { w.tmux("send-keys", "q") }, 0},
 		{"Ctrl-C", func() { w.tmux("send-keys", "C-c") }, 0},
 		{"SIGTERM", func() { w.tmux("run-shell", "kill $(cat "+pidFile+")") }, 143},
+		{`Ctrl-\`, func() { w.tmux("send-keys", `C-\`) }, 2},
 		{"Ctrl-Z", func() {
 			w.tmux("send-keys", "C-z")
 			w.shows(`Stopped`)

@@ -76,6 +76,9 @@ func (v *view) show(ctx context.Context, t *Terminal) error {
 				suspend()
 				t.enter()
 				err = draw()
+			case quit:
+				t.leave()
+				dumpAndExit()
 			default:
 				return SignalError{s}
 			}

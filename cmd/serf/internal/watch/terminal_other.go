@@ -8,11 +8,13 @@ import (
 	"syscall"
 )
 
-const resized, suspended = syscall.Signal(-1), syscall.Signal(-2)
+const resized, suspended, quit = syscall.Signal(-1), syscall.Signal(-2), syscall.Signal(-3)
 
 var screenSignals = []os.Signal{os.Interrupt}
 
 func suspend() {}
+
+func dumpAndExit() {}
 
 // windowSize fails, so that the view prints lines.
 func windowSize(*os.File) (size, error) { return size{}, errors.ErrUnsupported }

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// resized and suspended report a new window size and Ctrl-Z.
-const resized, suspended = unix.SIGWINCH, unix.SIGTSTP
+// resized, suspended and quit report a new window size, Ctrl-Z and Ctrl-\.
+const resized, suspended, quit = unix.SIGWINCH, unix.SIGTSTP, unix.SIGQUIT
 
 // screenSignals are the signals that the view handles.
-var screenSignals = []os.Signal{os.Interrupt, unix.SIGTERM, unix.SIGHUP, resized, suspended}
+var screenSignals = []os.Signal{os.Interrupt, unix.SIGTERM, unix.SIGHUP, resized, suspended, quit}
 
 // suspend stops the process until the shell continues it.
 func suspend() {
@@ -23,6 +23,13 @@ func suspend() {
 	if unix.Kill(unix.Getpid(), unix.SIGSTOP) == nil {
 		<-continued // this thread can run for a moment after the signal
 	}
+}
+
+// dumpAndExit lets the Go runtime handle Ctrl-\ as in any other command. It does not return.
+func dumpAndExit() {
+	signal.Reset(quit)
+	_ = unix.Kill(unix.Getpid(), quit)
+	select {} // if the signal has no effect, Terminal.abort ends the process
 }
 
 func windowSize(terminal *os.File) (size, error) {

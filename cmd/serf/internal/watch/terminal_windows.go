@@ -7,13 +7,16 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Windows has no signals for a new window size and Ctrl-Z. The next draw notices a new size.
-const resized, suspended = syscall.Signal(-1), syscall.Signal(-2)
+// Windows has no signals for a new window size, Ctrl-Z and Ctrl-\. The next draw notices a new
+// size.
+const resized, suspended, quit = syscall.Signal(-1), syscall.Signal(-2), syscall.Signal(-3)
 
 // screenSignals are the signals that the view handles.
 var screenSignals = []os.Signal{os.Interrupt, syscall.SIGTERM}
 
 func suspend() {}
+
+func dumpAndExit() {}
 
 // windowSize also makes the console interpret control sequences, which old ones do not support.
 func windowSize(console *os.File) (size, error) {
