@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"serf/sim/testutil"
@@ -159,6 +160,37 @@ func TestWatchRestoresTerminal(t *testing.T) {
 			t.Errorf("after %s the terminal has %s, want %s", tt.name, got, mode)
 		}
 	}
+}
+
+func TestWatchShowsThatItsAgentIsInDoubt(t *testing.T) {
+	t.Parallel()
+	n1 := startAgent(program{}, "n1", "-retry-join=127.0.0.1:1")
+	defer n1.stop()
+	w := newTerminal(t, 80, 24)
+	w.run("serf watch -rpc-addr=" + n1.awaitOutput(t, banner)[2])
+	w.shows(`\AThis agent has not joined its cluster; run serf doctor\n1 alive `)
+}
+
+func TestWatchShowsThatItsAgentIsHung(t *testing.T) {
+	t.Parallel()
+	addr := "unix://" + testutil.ShortTempDir(t) + "/rpc"
+	n1 := exec.Command("serf", "agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr="+addr)
+	testutil.Require(t, n1.Start())
+	defer func() {
+		_ = n1.Process.Kill()
+		_ = n1.Wait()
+	}()
+	testutil.Eventually(t, "the agent responds", func() bool {
+		_, _, status := runOn(addr, false, "members")
+		return status == 0
+	})
+	w := newTerminal(t, 80, 24)
+	w.run("serf watch -rpc-timeout=1h -rpc-addr=" + addr)
+	w.shows(`\A1 alive `)
+	testutil.Require(t, n1.Process.Signal(syscall.SIGSTOP))
+	w.shows(`\ANo response from .*\n1 alive `)
+	testutil.Require(t, n1.Process.Signal(syscall.SIGCONT))
+	w.shows(`\A1 alive `)
 }
 
 func TestWatchRespectsTerminalSettings(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"serf/agent"
 	"serf/cmd/serf/internal/display"
 )
 
@@ -21,6 +22,9 @@ const (
 	causeMax = 30
 	// Long names are cut to these lengths before the address or the age is omitted.
 	nameWithAddress, nameWithAge = 30, 12
+	// overdueAfter is how long a request may take before the view says so. Without that, a hung
+	// agent would look healthy until the request times out.
+	overdueAfter = 2 * time.Second
 )
 
 // size is the size of a window in characters.
@@ -29,8 +33,8 @@ type size struct{ width, height int }
 // draw returns the lines of the view. They fit into the window.
 func (s *state) draw(window size, now time.Time) []line {
 	var lines []line
-	if s.lost != "" {
-		lines = append(lines, line{{"Reconnecting to " + s.addr + ": " + s.lost, alarm}})
+	if text := s.doubt(now); text != "" {
+		lines = append(lines, line{{text, alarm}})
 	}
 	lines = append(lines, s.header(window.width))
 	free := window.height - len(lines)
@@ -52,6 +56,21 @@ func (s *state) draw(window size, now time.Time) []line {
 		lines[i] = lines[i].cut(window.width)
 	}
 	return lines
+}
+
+// doubt returns why the view may not show the cluster as it is now, or "".
+func (s *state) doubt(now time.Time) string {
+	switch {
+	case s.lost != "":
+		return "Reconnecting to " + s.addr + ": " + s.lost
+	case !s.asked.IsZero() && now.Sub(s.asked) >= overdueAfter:
+		return "No response from " + s.addr + " for " + age(s.asked, now)
+	case s.quality == "", s.quality == agent.ViewJoined.String():
+		return ""
+	case s.quality == agent.ViewIsolated.String():
+		return "This agent is isolated, so failed members may be alive; run serf doctor"
+	}
+	return "This agent has not joined its cluster; run serf doctor"
 }
 
 // body returns the members that need attention, a rule and the latest changes.
@@ -106,11 +125,11 @@ func (s *state) header(width int) line {
 			left = append(left, span{gap, plain}, span{text, statusStyles[status]})
 		}
 	}
-	agent, health, at := display.Printable(s.agent), "", clock(s.at)
+	name, health, at := display.Printable(s.agent), "", clock(s.at)
 	if s.health != "" {
 		health = "health " + display.Printable(s.health)
 	}
-	for _, parts := range [][]string{{agent, health, at}, {agent, at}, {at}} {
+	for _, parts := range [][]string{{name, health, at}, {name, at}, {at}} {
 		parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
 		right := strings.Join(parts, " · ")
 		if space := width - cells(left.text()) - cells(right); space >= len(gap) {

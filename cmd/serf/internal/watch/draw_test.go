@@ -153,6 +153,29 @@ failed  a\x1b[2J\nb  10.0.0.6:7946  -  x=\a`},
 	}
 }
 
+func TestFirstLineSaysWhyTheViewIsInDoubt(t *testing.T) {
+	for _, tt := range []struct {
+		quality string
+		waited  time.Duration
+		want    string
+	}{
+		{"", 0, "0 alive"},
+		{"joined", overdueAfter - 1, "0 alive"},
+		{"joined", overdueAfter, "No response from 127.0.0.1:7373 for 2s"},
+		{"joining", 0, "This agent has not joined"},
+		{"rejected", 0, "This agent has not joined"},
+		{"isolated", 0, "This agent is isolated"},
+		{"isolated", time.Minute, "No response from 127.0.0.1:7373 for 1m"},
+	} {
+		s := newState()
+		s.update(snapshot{at: now, quality: tt.quality})
+		s.asked = now
+		if got := s.draw(size{80, 24}, now.Add(tt.waited))[0].text(); !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%q after %v: got %q, want %q", tt.quality, tt.waited, got, tt.want)
+		}
+	}
+}
+
 func TestAnyViewFitsIntoAnyWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		names := rapid.SliceOfNDistinct(rapid.String(), 0, 30, rapid.ID[string]).Draw(t, "names")

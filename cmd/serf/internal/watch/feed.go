@@ -75,6 +75,7 @@ func (s *session) load(ctx context.Context) (n snapshot, err error) {
 	}
 	stats, err := s.client.Stats(ctx)
 	n.at, n.agent, n.health = time.Now(), stats["agent"]["name"], stats["serf"]["health_score"]
+	n.quality = stats["view"]["state"]
 	return n, err
 }
 
@@ -145,6 +146,7 @@ func (f *feed) follow(ctx context.Context, s *session) error {
 			return context.Cause(ctx)
 		}
 		began := time.Now()
+		f.send(ctx, func(s *state) { s.asked = began })
 		var err error
 		if next, err = s.load(ctx); err != nil {
 			return err

@@ -21,7 +21,9 @@ type state struct {
 
 	agent    string                   // name of the agent
 	health   string                   // its health score; empty if unknown
+	quality  string                   // of its view, as agent.ViewQuality; empty if unknown
 	at       time.Time                // of the latest snapshot
+	asked    time.Time                // when the next one was requested; zero before that
 	members  map[string]member        // all members by name; nil before the first snapshot
 	failures map[string]agent.Failure // of the latest snapshot
 	started  time.Time                // of the first snapshot
@@ -45,6 +47,7 @@ type snapshot struct {
 	members       []rpc.Member
 	failures      map[string]agent.Failure
 	agent, health string
+	quality       string
 }
 
 // member returns m with its failure. since is used if the agent does not know the time.
@@ -120,6 +123,7 @@ func (s *state) update(n snapshot) {
 		s.add(record{at: n.at, kind: "connected", name: s.addr})
 	}
 	s.at, s.agent, s.health, s.failures = n.at, n.agent, n.health, n.failures
+	s.quality, s.asked = n.quality, time.Time{}
 	previous := s.members
 	s.members = make(map[string]member, len(n.members))
 	if previous == nil {
