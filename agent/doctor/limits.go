@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,8 +33,15 @@ func readNumber(path string) (n uint64, ok bool) {
 	return n, err == nil
 }
 
+// countsDrops reports whether the system counts the packets that a full receive buffer drops.
+var countsDrops = runtime.GOOS == "linux"
+
 // checkBuffer warns if packets were dropped and a larger receive buffer may help.
 func (r *run) checkBuffer() {
+	if !countsDrops {
+		r.skip("buffer", "this system does not report whether packets were dropped")
+		return
+	}
 	m, err := r.Agent.Metrics(r.ctx)
 	if err != nil {
 		r.skip("buffer", "the agent does not respond: %v", err)

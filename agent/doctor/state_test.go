@@ -333,3 +333,14 @@ func TestUnsentMessagesDoNotBlameASender(t *testing.T) {
 		testutil.Want(t, names, strings.Contains(limitsRemedy(strings.Fields(names)), "find the sender"), want)
 	}
 }
+
+func TestBufferIsOKOnlyIfDropsAreCounted(t *testing.T) {
+	defer func(saved bool) { countsDrops = saved }(countsDrops)
+	synctest.Test(t, func(t *testing.T) {
+		a := start(t, 1, new(atomic.Value), func(*agent.Config) {})[0]
+		for counts, want := range map[bool]string{true: "ok buffer: .*", false: ""} {
+			countsDrops = counts
+			wantFindings(t, a, Options{Quick: true}, "buffer", want)
+		}
+	})
+}
