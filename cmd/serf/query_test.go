@@ -149,3 +149,20 @@ func TestInterruptEndsContext(t *testing.T) {
 		t.Error("interrupted by its own end")
 	}
 }
+
+func TestEventAndQueryMentionADoubtfulView(t *testing.T) {
+	t.Parallel()
+	for flag, isDoubtful := range map[string]bool{"-retry-join=127.0.0.1:1": true, "-tag=a=b": false} {
+		a := startAgent(program{}, "n1", flag)
+		defer a.stop()
+		addr := a.awaitOutput(t, banner)[2]
+		for _, line := range []string{"event deploy", "query -timeout=10ms uptime"} {
+			for _, terminal := range []bool{true, false} {
+				out, errs, status := runOn(addr, terminal, strings.Fields(line)...)
+				if status != 0 || strings.Contains(errs, "this agent is joining") != (isDoubtful && terminal) {
+					t.Errorf("%s, %s, terminal %v: exit status %d, printed %q and %q", flag, line, terminal, status, out, errs)
+				}
+			}
+		}
+	}
+}
