@@ -141,3 +141,10 @@ func TestRepeatedHintIsPrintedOnce(t *testing.T) {
 		t.Errorf("got %q, want each hint once", got)
 	}
 }
+
+func TestUnknownCommandIsNamedOnTerminal(t *testing.T) {
+	_, errs, status := runOn("", true, "status")
+	if status != exitUnknownCommand || !strings.Contains(errs, `hint: unknown command "status"`) {
+		t.Errorf("exit status %d, printed %q", status, errs)
+	}
+}

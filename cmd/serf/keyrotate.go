@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"serf/agent/rpc"
+	"serf/cmd/serf/internal/display"
 )
 
 // rotateRepeats is how often a rotation repeats each step if members do not respond.
@@ -91,8 +92,12 @@ func (k *keyRun) removeOtherKeys(key string) (int, error) {
 			return len(removed), nil
 		case !unseen || slices.ContainsFunc(others, func(other string) bool { return removed[other] }):
 			k.program.hint(rivalHint)
-			return 0, rotationFailure("%d old keys remain because a member joined during the rotation, "+
-				"or another command installed them", len(others))
+			remain, them := fmt.Sprint(len(others), " old keys remain"), "them"
+			if len(others) == 1 {
+				remain, them = "1 old key remains", "it"
+			}
+			return 0, rotationFailure("%s because a member joined during the rotation, "+
+				"or another command installed %s", remain, them)
 		}
 		for _, other := range others {
 			if _, err := k.do(keyRemove, other); err != nil {
@@ -124,8 +129,8 @@ func (k *keyRun) reportRotation(n int) error {
 			find, names = "on each of them that does not rejoin, ", ": "+strings.Join(k.silent, ", ")
 		}
 		k.program.hint(find + replaceKeyFile)
-		return rotationFailure("the members that responded use the new key, and have removed %d old keys; "+
-			"the others may be locked out%s", n, names)
+		return rotationFailure("the members that responded use the new key, and have removed %s; "+
+			"the others may be locked out%s", display.Count(n, "old key"), names)
 	}
 	if k.json {
 		fields := map[string]any{"action": "rotate", "removed": n}
@@ -142,7 +147,7 @@ func (k *keyRun) reportRotation(n int) error {
 	if len(k.notStored) > 0 {
 		limit = fmt.Sprintf(", %d of them only until they restart", len(k.notStored))
 	}
-	k.announce(fmt.Sprintf("%s use the new key%s; removed %d old keys", who, limit, n))
+	k.announce(fmt.Sprintf("%s use the new key%s; removed %s", who, limit, display.Count(n, "old key")))
 	return nil
 }
 

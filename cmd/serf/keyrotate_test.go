@@ -236,7 +236,7 @@ func TestRotationAcceptsAKeyWithACarriageReturn(t *testing.T) {
 	defer n1.checkExit(t, 1)
 	defer n1.stop()
 	out, errs, status := runOn(n1.awaitOutput(t, banner)[2], false, "keys", "-rotate="+keyForAll+"\r")
-	if status != 0 || !strings.Contains(out, "removed 1 old keys") {
+	if status != 0 || !strings.Contains(out, "removed 1 old key\n") {
 		t.Errorf("exit status %d, want a complete rotation:\n%s%s", status, out, errs)
 	}
 }
