@@ -151,6 +151,22 @@ func TestPruneReachesAHostThatWasOff(t *testing.T) {
 	awaitObstacles("stopped")
 }
 
+func TestPruneCreatesNoHomeDirectory(t *testing.T) {
+	t.Parallel()
+	n1 := startAgent(program{}, "n1", "-encrypt="+strings.Repeat("A", 22)+"==")
+	defer n1.stop()
+	addr, lister := n1.awaitOutput(t, banner)[2], writeLister(t, "echo n1")
+	existing := t.TempDir()
+	for home, exists := range map[string]bool{existing: true, filepath.Join(existing, "missing"): false} {
+		env := map[string]string{"SERF_RPC_ADDR": addr, "HOME": home}
+		p := &program{stdout: t.Output(), stderr: t.Output(), shortWaits: testTimeout,
+			getenv: func(name string) string { return env[name] }}
+		testutil.Want(t, "exit status", p.run(t.Context(), []string{"prune", lister}), 0)
+		_, err := os.Stat(filepath.Join(home, ".cache", "serf"))
+		testutil.Want(t, "a cache in "+home, err == nil, exists)
+	}
+}
+
 func TestFailedPruneOfAMemberNamesForceLeave(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	addr := fakeAgent(t, rpc.ServerConfig{RatedView: func() agent.RatedView {
