@@ -54,3 +54,14 @@ func TestManualPageExplainsStatusesOfRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestManualPagesTurnHyphenationOff(t *testing.T) {
+	pages := manPages(visible((&program{}).commands()), "2025-05-20")
+	pages["serf-handlers.7"] = readFile(t, "dist/serf-handlers.7")
+	for name, page := range pages {
+		// The request must follow .TH, which turns hyphenation on.
+		if !regexp.MustCompile(`^\.TH .*\n\.nh\n`).MatchString(page) {
+			t.Errorf("%s lacks .nh", name)
+		}
+	}
+}
