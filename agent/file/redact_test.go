@@ -23,7 +23,7 @@ func TestRedactKeepsPathsAndHidesSecrets(t *testing.T) {
 		{path: "Secrets/GossipKeyThatIsMissing"},
 		{path: "./missing"},
 		{path: "~/.ssh/id_ed25519"},
-		{path: "/nonexistent/directory2/keyring"},
+		{path: "/unavailable/directory2/keyring"},
 		{path: "token"},
 		{path: "secrets.d/rpc.token"},
 		{path: "/Bc3EfGh/jKlMnOp", mayBeAny: true},

@@ -31,7 +31,8 @@ func (t *trial) file(name, content string) string {
 	return path
 }
 
-// startErrorChecks has a check for each flag value that prevents the start.
+// startErrorChecks has a check for each flag value that prevents the start. MISSING stands for a
+// directory that does not exist.
 func startErrorChecks() []check {
 	var checks []check
 	for _, c := range []struct {
@@ -57,14 +58,19 @@ func startErrorChecks() []check {
 		{"3", "protocol-too-high", []string{"-protocol=6"}, "==> Failed to start the Serf agent: Error creating Serf: Protocol version '6' too high. Must be in range: [2, 5]\n"},
 		{"3", "tags-too-long", []string{"-tag", "k=" + strings.Repeat("x", 600)}, "==> Failed to start the Serf agent: Error creating Serf: Encoded length of tags exceeds limit of 512 bytes\n"},
 		{"3", "key-size", []string{"-encrypt=AAAA"}, "==> Failed to start the Serf agent: Error creating Serf: Failed to create memberlist: key size must be 16, 24 or 32 bytes\n"},
-		{"3", "snapshot", []string{"-snapshot=/nonexistent/snap"}, "==> Failed to start the Serf agent: Error creating Serf: Failed to setup snapshot: failed to open snapshot: open /nonexistent/snap: no such file or directory\n"},
-		{"3", "keyring-missing", []string{"-keyring-file=/nonexistent/ring"}, "==> Failed to setup the Serf agent: stat /nonexistent/ring: no such file or directory\n"},
-		{"3", "config-missing", []string{"-config-file=/nonexistent/c.json"}, "==> Error reading '/nonexistent/c.json': open /nonexistent/c.json: no such file or directory\n"},
-		{"3", "config-dir-missing", []string{"-config-dir=/nonexistent"}, "==> Error reading '/nonexistent': open /nonexistent: no such file or directory\n"},
+		{"3", "snapshot", []string{"-snapshot=MISSING/snap"}, "==> Failed to start the Serf agent: Error creating Serf: Failed to setup snapshot: failed to open snapshot: open MISSING/snap: no such file or directory\n"},
+		{"3", "keyring-missing", []string{"-keyring-file=MISSING/ring"}, "==> Failed to setup the Serf agent: stat MISSING/ring: no such file or directory\n"},
+		{"3", "config-missing", []string{"-config-file=MISSING/c.json"}, "==> Error reading 'MISSING/c.json': open MISSING/c.json: no such file or directory\n"},
+		{"3", "config-dir-missing", []string{"-config-dir=MISSING"}, "==> Error reading 'MISSING': open MISSING: no such file or directory\n"},
 	} {
 		checks = append(checks, check{c.at, "error-" + c.name, dropIn, inStartErrors,
 			fmt.Sprintf("With %s, the agent prints %q and exits with 1.", words(c.args), strings.TrimSpace(c.want)), func(t *trial) {
-				t.contains("stdout", t.failStart(c.args...).stdout, c.want)
+				expand := strings.NewReplacer("MISSING", filepath.Join(t.dir, "missing")).Replace
+				var args []string
+				for _, arg := range c.args {
+					args = append(args, expand(arg))
+				}
+				t.contains("stdout", t.failStart(args...).stdout, expand(c.want))
 			}})
 	}
 	return append(checks, check{"3", "error-port-in-use", dropIn, inStartMessages,
