@@ -111,7 +111,7 @@ func TestProxiesOfTheManualServeThePageBelowAPath(t *testing.T) {
 		front := startProxy(t, name, network, backend) + "/serf"
 		const token = " --oauth2-bearer " + operatorToken
 		for request, want := range map[string]string{
-			"/": "200", "/page.js": "200", "/v1/members": "401", "/v1/members" + token: "200",
+			" -L": "200", "/": "200", "/page.js": "200", "/v1/members": "401", "/v1/members" + token: "200",
 			"/v1/events/app%2Fdeploy?coalesce -dv1" + token: "204", "/v1/members?x" + token: "400",
 			"/v1/members -HHost:" + network + ".1:7380":                                             "401",
 			`/v1/keys/install -HX-Forwarded-Proto:https --json {"key":"` + secondKey + `"}` + token: "403",
@@ -121,6 +121,47 @@ func TestProxiesOfTheManualServeThePageBelowAPath(t *testing.T) {
 			}
 		}
 	}
+}
+
+// HAProxy checks with OPTIONS unless its configuration names another method.
+func TestHAProxyFollowsTheReadinessOfTheAgent(t *testing.T) {
+	t.Parallel()
+	network := process.LoopbackSubnet(t)
+	a := startAgent(t, "one", network+".1", "-profile=local")
+	others := []*process.Agent{
+		startAgent(t, "two", network+".2", "-profile=local", "-retry-join="+a.Bind),
+		startAgent(t, "three", network+".3", "-profile=local", "-retry-join="+a.Bind),
+	}
+	fronts := make(map[string]string)
+	for _, check := range []string{"/readyz", "GET /readyz", "HEAD /readyz"} {
+		fronts[check] = startProxy(t, "haproxy", network, fmt.Sprintf(
+			"backend serf\n  option httpchk %s\n  timeout check 60s\n  server agent %s.1:7380 check inter 500ms", check, network))
+	}
+	// The agent serves its page in any state, so status 503 comes from HAProxy.
+	follows := func(state, want string) {
+		t.Helper()
+		process.Await(t, testutil.HangTimeout, 200*time.Millisecond, "the state "+state, func() error {
+			if got := run(t, "curl", "-sS", "http://"+network+".1:7380/readyz"); !strings.HasPrefix(got, state) {
+				return fmt.Errorf("the agent reports %q", got)
+			}
+			for check, front := range fronts {
+				if got := statusOf(t, front); got != want {
+					return fmt.Errorf("option httpchk %s: got status %s, want %s", check, got, want)
+				}
+			}
+			return nil
+		})
+	}
+	testutil.Require(t, a.AwaitMembers(t.Context(), 3, testutil.HangTimeout))
+	follows("ok", "200")
+	for _, other := range others {
+		testutil.Require(t, other.Signal(syscall.SIGSTOP))
+	}
+	follows("isolated", "503")
+	for _, other := range others {
+		testutil.Require(t, other.Signal(syscall.SIGCONT))
+	}
+	follows("ok", "200")
 }
 
 // TestEventsPassProxiesImmediately also shows that comments keep an idle stream open. The timeout
