@@ -26,7 +26,7 @@ func main() {
 }
 `
 
-// memberBytesMax has a tenth more than the measured size of smallestMember. The standard library is
+// memberBytesMax is a little above the measured size of smallestMember. The standard library is
 // most of that size, so no limit holds for a version of Go that is not listed.
 var memberBytesMax = map[string]int{"linux/amd64 go1.26": 6_800_000, "linux/amd64 go1.27": 7_750_000}
 
@@ -60,7 +60,9 @@ func TestEmbeddedMemberIsSmall(t *testing.T) {
 	info, err := buildinfo.ReadFile(path)
 	testutil.Require(t, err)
 	bytesMax, isKnown := memberBytesMax[runtime.GOOS+"/"+runtime.GOARCH+" "+version.Lang(info.GoVersion)]
-	if isKnown && len(program) > bytesMax {
-		t.Errorf("the program has %d bytes, want at most %d", len(program), bytesMax)
+	// In a published version, the name of each function and file begins with a longer path.
+	size := len(bytes.ReplaceAll(program, []byte("serf/"), []byte("main/")))
+	if isKnown && size > bytesMax {
+		t.Errorf("the program has %d bytes, want at most %d", size, bytesMax)
 	}
 }

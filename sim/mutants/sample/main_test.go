@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/token"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -119,7 +120,7 @@ func TestOnlyARepeatedFailureCountsAsFound(t *testing.T) {
 func TestEmptySelectionGivesNoResult(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.CopyFS(".", fstest.MapFS{
-		"go.mod":      {Data: []byte("module serf\n")},
+		"go.mod":      {Data: []byte("module " + path.Dir("serf/p") + "\n")}, // "make module" replaces this path
 		"p/p.go":      {Data: []byte("package p\nfunc f(a int) int { return max(a, 0) }\n")},
 		"q/q_test.go": {Data: []byte("package q\nfunc TestQ(t *testing.T) {}\n")},
 	}); err != nil {
