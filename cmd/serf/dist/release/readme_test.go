@@ -16,7 +16,7 @@ const libraryProgram = `package main
 import (
 	"fmt"
 
-	"serf/agent"
+	"%s/agent"
 )
 
 func main() {
@@ -30,8 +30,8 @@ func main() {
 `
 
 // tryPartsOfReadme runs the command or call that the README has for each part of the project. clone
-// has been built, and shell runs each script in a new network namespace.
-func tryPartsOfReadme(t *testing.T, clone string, shell func(script string)) {
+// has been built, module is its path, and shell runs each script in a new network namespace.
+func tryPartsOfReadme(t *testing.T, clone, module string, shell func(script string)) {
 	t.Helper()
 	rows := regexp.MustCompile("(?m)^\\| \\[([^]]+)\\].* \\| `(.+)` \\|$").FindAllStringSubmatch(readExample(t, root+"/README.md"), -1)
 	if len(rows) != 4 {
@@ -44,7 +44,7 @@ func tryPartsOfReadme(t *testing.T, clone string, shell func(script string)) {
 			script += command + ` & trap "kill $!" EXIT
 				timeout 60 sh -c 'until bin/serf members | grep alive; do sleep 0.1; done'`
 		case "Library":
-			testutil.WriteFile(t, clone+"/bin/member.go", fmt.Sprintf(libraryProgram, command))
+			testutil.WriteFile(t, clone+"/bin/member.go", fmt.Sprintf(libraryProgram, module, command))
 			script += `ip link add eth0 type veth peer name eth1; ip address add 10.0.0.5/24 dev eth0
 				ip link set eth0 up; ip link set eth1 up
 				go run bin/member.go | grep -x "1 member"`
