@@ -33,7 +33,8 @@ var errPublishAfterLeave = fmt.Errorf("cannot publish after Leave: %w", ErrClose
 // another member. That one misses what does not fit into the queue or is 30 s old.
 //
 // Unless key is empty, the update replaces a queued one with the same key, and then needs no room.
-// Members that do not have the older one yet get only the newer one. The key is not sent.
+// It also replaces the update of an earlier call that is still waiting for room. Members that do
+// not have the older one yet get only the newer one. The key is not sent.
 //
 // Each member gets the updates of a sender once and in order; lost packets are repeated. In a
 // cluster of 20, 99 % of 1,000 updates per second of 100 bytes arrive within 0.5 s, also if 10 % of
@@ -54,13 +55,15 @@ var errPublishAfterLeave = fmt.Errorf("cannot publish after Leave: %w", ErrClose
 // HashiCorp Serf and releases without this method get no updates: see [Agent.Broadcast].
 func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
 	payload = bytes.Clone(payload)
+	call := a.publishOrder.Begin(key)
+	defer a.publishOrder.End(call)
 	var slowest atomic.Value // the event loop may still run the function when ctx ends
 	err := retryCommand(ctx, a, func(l *loop, now time.Time) (<-chan struct{}, error) {
 		if l.isLeaving() {
 			return nil, errPublishAfterLeave
 		}
 		p := l.publishing(now)
-		err := p.Add(now, key, payload)
+		err := a.publishOrder.Add(call, func() error { return p.Add(now, key, payload) })
 		if errors.Is(err, ErrQueueFull) {
 			room, name := p.AwaitRoom()
 			slowest.Store(name)

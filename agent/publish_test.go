@@ -518,3 +518,41 @@ func TestShutdownEndsUpdatesOnBothSides(t *testing.T) {
 		}
 	})
 }
+
+func TestLatestOfTheWaitingUpdatesWins(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		var mu sync.Mutex
+		var values []string
+		resume := make(chan struct{})
+		agents := w.cluster(2, func(c *Config) {
+			c.OnMessage = func(m Message) {
+				<-resume
+				mu.Lock()
+				defer mu.Unlock()
+				if m.Payload[0] == 'v' {
+					values = append(values, string(m.Payload))
+				}
+			}
+		}, uncompressed)
+		for err := error(nil); err == nil; { // until the queue is full
+			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+			err = agents[0].Publish(ctx, "", make([]byte, 100))
+			cancel()
+		}
+		for i := range 4 {
+			go func() {
+				if err := agents[0].Publish(t.Context(), "state", fmt.Append(nil, "v", i)); err != nil {
+					t.Error(err)
+				}
+			}()
+			w.pass(200 * time.Millisecond)
+		}
+		close(resume)
+		w.pass(20 * time.Second)
+		mu.Lock()
+		defer mu.Unlock()
+		if !slices.IsSorted(values) || !slices.Contains(values, "v3") {
+			t.Errorf("got %v, want them in order up to v3", values)
+		}
+	})
+}
