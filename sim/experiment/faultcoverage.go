@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"serf/sim"
 	"serf/sim/experiment/internal/report"
 )
 
@@ -16,12 +17,21 @@ import (
 type coverage struct {
 	// absentFrom holds, by index of Params.Faults, when such a fault ended or was not repeated.
 	absentFrom map[int]time.Duration
+	// latestEnd holds, by the same index, when the latest instance of a fault ends.
+	latestEnd map[int]time.Duration
 	// measuredUntil is the end of the measurement, if the run continues afterwards, and
 	// otherwise sim.Forever.
 	measuredUntil time.Duration
 	// overrun gives the reason and the remedy, if the length of the measurement depends on what
 	// happens in the run.
 	overrun string
+}
+
+func newCoverage() coverage {
+	return coverage{
+		absentFrom: make(map[int]time.Duration), latestEnd: make(map[int]time.Duration),
+		measuredUntil: sim.Forever,
+	}
 }
 
 // markAbsent records that the run lacks fault number k from the given time on.

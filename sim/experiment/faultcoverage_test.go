@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"serf/sim/experiment/internal/report"
+	"serf/sim/testutil"
 )
 
 // earlyEndNotes returns the notes of r about faults that miss the end of the measurement.
@@ -124,5 +125,11 @@ func TestSweepCountsTheSeedsThatHaveNotRecovered(t *testing.T) {
 	want := fmt.Sprintf("%s This applies to %d of %d seeds.", report.UnrecoveredNote, n, seeds)
 	if !hasNote(reports[0], want) {
 		t.Errorf("notes %q, want %q", reports[0].Notes, want)
+	}
+}
+
+func TestOverlappingRepetitionsGetNoNote(t *testing.T) {
+	for _, fault := range []string{"freeze for=30s every=20s same", "crash every=10s"} {
+		testutil.WantList(t, fault, earlyEndNotes(runSmall(t, faultsScenario, "1m", fault)))
 	}
 }
