@@ -4,6 +4,7 @@ package httpapi
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -76,6 +77,7 @@ func TestPageHasNoCheckMarkWithoutAStream(t *testing.T) {
 	for name, stream := range map[string]http.HandlerFunc{
 		"rejected": http.NotFound,
 		"buffered": func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "text/event-stream")
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 		},
@@ -92,6 +94,24 @@ func TestPageHasNoCheckMarkWithoutAStream(t *testing.T) {
 			testutil.Want(t, "the title and icon", evaluate[string](ctx, t, titleAndIcon), "– serf –")
 		})
 	}
+}
+
+// A proxy may send its login or maintenance page with the status 200.
+func TestHiddenPageDoesNotTakeHTMLForAStream(t *testing.T) {
+	var replaced atomic.Bool
+	ctx := visit(t, startProxy(t, serve(t, newFake(cluster(5)...)), func(w http.ResponseWriter, _ *http.Request) bool {
+		if !replaced.Load() {
+			return false
+		}
+		_, _ = io.WriteString(w, "<html>Please log in</html>")
+		return true
+	}))
+	waitForTitle(ctx, t, "✓ serf ✓")
+	hide(ctx, t)
+	replaced.Store(true)
+	waitForHeading(ctx, t, "No connection to this agent since ")
+	replaced.Store(false)
+	waitForTitle(ctx, t, "✓ serf ✓")
 }
 
 func TestPageHasNoCheckMarkAfterMissedEvents(t *testing.T) {
