@@ -1,8 +1,13 @@
 package main
 
 import (
+	"flag"
+	"strings"
 	"testing"
 
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/run"
 	"serf/sim/testutil"
 )
 
@@ -11,5 +16,28 @@ func TestPrintedCommandsRepeatARelativePath(t *testing.T) {
 		"serf": "serf", "bin/serf": "bin/serf", "./serf": "./serf", "/usr/bin/serf": "serf", "": "serf",
 	} {
 		testutil.Want(t, "the program for "+typed, printedProgram(typed), want)
+	}
+}
+
+func TestRunExplainsHandlersOnlyIfNoMemberHasOne(t *testing.T) {
+	missing := run.Result{Outcome: run.NoHandler, Detail: "no handler for up"}
+	doubled := run.Result{Outcome: run.NoHandler, Detail: "2 handlers for query:up; serf run needs one"}
+	for name, tt := range map[string]struct {
+		results []run.Result
+		want    bool
+	}{
+		"all missing": {[]run.Result{missing, missing}, true},
+		"one ok":      {[]run.Result{missing, {Outcome: run.OK}}, false},
+		"one doubled": {[]run.Result{missing, doubled}, false},
+		"all doubled": {[]run.Result{doubled}, false},
+		"no results":  {nil, false},
+	} {
+		p, flags := new(program), flag.NewFlagSet("run", flag.ContinueOnError)
+		flags.Var(new(textList), "tag", "")
+		p.hintAfterRun(cli.NewContext(cli.NewApp(), flags, nil), "up", tt.results, nil)
+		for _, kind := range []string{"run:NAME=SCRIPT", "query:NAME=SCRIPT"} {
+			got := strings.Contains(strings.Join(p.hints, "\n"), kind)
+			testutil.Want(t, name+": a hint has "+kind, got, tt.want)
+		}
 	}
 }
