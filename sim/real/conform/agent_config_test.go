@@ -63,8 +63,12 @@ func startErrorChecks() []check {
 		{"3", "config-missing", []string{"-config-file=MISSING/c.json"}, "==> Error reading 'MISSING/c.json': open MISSING/c.json: no such file or directory\n"},
 		{"3", "config-dir-missing", []string{"-config-dir=MISSING"}, "==> Error reading 'MISSING': open MISSING: no such file or directory\n"},
 	} {
+		given := words(c.args)
+		if strings.Contains(given, "MISSING") {
+			given += ", where MISSING is a directory that does not exist"
+		}
 		checks = append(checks, check{c.at, "error-" + c.name, dropIn, inStartErrors,
-			fmt.Sprintf("With %s, the agent prints %q and exits with 1.", words(c.args), strings.TrimSpace(c.want)), func(t *trial) {
+			fmt.Sprintf("With %s, the agent prints %q and exits with 1.", given, strings.TrimSpace(c.want)), func(t *trial) {
 				expand := strings.NewReplacer("MISSING", filepath.Join(t.dir, "missing")).Replace
 				var args []string
 				for _, arg := range c.args {
