@@ -5,12 +5,14 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"serf/agent/config"
+	"serf/sim/testutil"
 )
 
 func TestCertificatesThatExpireAreReported(t *testing.T) {
@@ -42,7 +44,8 @@ func TestCertificatesThatExpireAreReported(t *testing.T) {
 }
 
 func TestIgnoredVariablesForPathsCauseWarnings(t *testing.T) {
-	packaged := []string{"/usr/lib/serf/defaults.json", "/etc/serf"}
+	packaged, dir := []string{"/usr/lib/serf/defaults.json", "/etc/serf"}, t.TempDir()
+	testutil.WriteFile(t, filepath.Join(dir, "serf.json"), "{}")
 	for _, tt := range []struct {
 		variable string
 		paths    []string
@@ -51,12 +54,12 @@ func TestIgnoredVariablesForPathsCauseWarnings(t *testing.T) {
 		{"SERF_CONFIG_FILE=/srv/a.json", nil, "SERF_AGENT_CONFIG_FILE"},
 		{"SERF_CONFIG_FILE=/srv/a.json", packaged, "SERF_AGENT_CONFIG_FILE"},
 		{"SERF_CONFIG_FILE=/etc/serf/a.conf", packaged, "SERF_AGENT_CONFIG_FILE"},
-		{"SERF_CONFIG_FILE=a.json", []string{"/srv/b.json"}, "SERF_AGENT_CONFIG_FILE"},
+		{"SERF_CONFIG_FILE=a.json", []string{dir}, "SERF_AGENT_CONFIG_FILE"},
 		{"SERF_CONFIG_DIR=/etc/serf2", packaged, "SERF_AGENT_CONFIG_DIR"},
 		{"serf_agent_config_dir=/srv", packaged, "SERF_AGENT_CONFIG_DIR"},
 
 		{"SERF_CONFIG_FILE=", nil, ""},
-		{"SERF_CONFIG_FILE=serf.json", packaged, ""},
+		{"SERF_CONFIG_FILE=serf.json", []string{dir}, ""},
 		{"SERF_CONFIG_FILE=/etc/serf/a.json", packaged, ""},
 		{"SERF_CONFIG_DIR=/etc/serf/", packaged, ""},
 		{"SERF_CONFIG_FILE=./my file.json", []string{"my file.json"}, ""},
