@@ -12,6 +12,11 @@ import (
 // A fault that cannot take effect gets a note. The figures would otherwise suggest that the cluster
 // withstands it. Such a fault is not an error, because a sweep can use it as its baseline.
 
+const (
+	whyNoPeers = "because its hosts include all those of to-zone; use zone to choose others"
+	noPeers    = "has no effect, " + whyNoPeers
+)
+
 // faultOutcome is what became of one configured fault, with all its repetitions.
 type faultOutcome struct {
 	acted    bool   // it could take effect at least once
@@ -35,6 +40,10 @@ func (s *faultSchedule) notes() (notes []string) {
 			text = "has no effect, because it has no hosts."
 		case o.obstacle == "":
 			text = "never began, because the run ended before its time."
+		case o.obstacle == noPeers && s.params.losesPackets(*t):
+			// Retransmissions were enabled before the draw happened to choose all hosts of to-zone.
+			text = "loses no packets, " + whyNoPeers + ". It still counts as injected, and its " +
+				"hosts as affected. It also changes the run's random numbers."
 		default:
 			text = o.obstacle + ". It still counts as injected, and its hosts as affected."
 		}
@@ -55,7 +64,7 @@ func (s *faultSchedule) obstacle(f *sim.Fault) string {
 	case f.Share == 0 && f.Kind == sim.FaultLossy:
 		return because + "its share is 0"
 	case f.Peers != nil && len(f.Peers) == 0:
-		return because + "its hosts include all those of to-zone; use zone to choose others"
+		return noPeers
 	case f.Kind == sim.FaultLink && f.Peers == nil && len(f.Hosts) < 2:
 		return because + "a link has two ends; use hosts=2 or more"
 	case !slices.ContainsFunc(f.Hosts, func(i int) bool { return s.reachesAgent(f, i) }):
