@@ -4,6 +4,7 @@ package interop
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,9 @@ const (
 	floodEvents       = 20_000 // events for the stalled clients
 	idleClients       = 1000   // clients that send no complete request
 	pipelinedRequests = 10_000 // requests that one client sends without waiting for replies
+	// idleBatch is how many idle clients connect between two calls of the working client. Together
+	// with the other clients, a batch stays below the agent's limit of 512 connections.
+	idleBatch = 100
 	// memoryGrowthMax bounds the growth of the agent's memory in KiB: for 512 connections, and 1024
 	// records for each of 50 clients.
 	memoryGrowthMax = 96 << 10
@@ -37,6 +41,9 @@ const (
 // TestBrokenRPCClientsDoNotAffectOthers connects many broken clients over TCP and over a Unix
 // socket. It measures the response times for another client and the memory of the agent, and looks
 // for leaks.
+//
+// At its connection limit, the agent closes the oldest client whose handshake it has not read. On a
+// busy machine, that can be any client, so the idle ones never arrive while another logs in.
 func TestBrokenRPCClientsDoNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"tcp", "unix"} {
@@ -50,8 +57,13 @@ func TestBrokenRPCClientsDoNotAffectOthers(t *testing.T) {
 			a.MustStart(t)
 			c := dialAgent(t, a)
 			before, calm := a.memory(t, "VmRSS"), figure(t, c, "runtime", "goroutines")
-			times, stop := probe(t, 0, a.requestMembers)
-			runBrokenClients(t, a, c)
+			var connecting sync.Mutex
+			times, stop := probe(t, 0, func() error {
+				connecting.Lock()
+				defer connecting.Unlock()
+				return a.requestMembers()
+			})
+			runBrokenClients(t, a, c, &connecting)
 			slices.Sort(*stop())
 			median, longest := (*times)[len(*times)/2], (*times)[len(*times)-1]
 			peak := a.memory(t, "VmHWM")
@@ -81,10 +93,12 @@ func TestBrokenRPCClientsDoNotAffectOthers(t *testing.T) {
 }
 
 // runBrokenClients runs all broken clients, and waits until the agent has closed the stalled ones.
-// c sends the events.
-func runBrokenClients(t *testing.T, a *agent, c *rpc.Client) {
+// c sends the events. Idle clients connect only while they hold the lock connecting.
+func runBrokenClients(t *testing.T, a *agent, c *rpc.Client, connecting sync.Locker) {
 	var wg sync.WaitGroup
 	a.stall(t)
+	pipelined := a.dial(t)
+	exchange(t, pipelined, shake(), 1)
 	wg.Go(func() {
 		for range floodEvents {
 			// Fails if too many events are queued.
@@ -92,11 +106,14 @@ func runBrokenClients(t *testing.T, a *agent, c *rpc.Client) {
 		}
 	})
 	wg.Go(func() { garbage(t, a) })
-	wg.Go(func() { pipeline(t, a) })
+	wg.Go(func() { pipeline(t, pipelined) })
 	wg.Go(func() {
-		for i := range idleClients { // without a request, or with a part of one
-			nc := a.dial(t)
-			_, _ = nc.Write(shake()[:i%9])
+		for range idleClients / idleBatch {
+			connecting.Lock()
+			for i := range idleBatch { // without a request, or with a part of one
+				_, _ = a.dial(t).Write(shake()[:i%9])
+			}
+			connecting.Unlock()
 		}
 	})
 	wg.Wait()
@@ -108,20 +125,39 @@ func runBrokenClients(t *testing.T, a *agent, c *rpc.Client) {
 		// The counter is missing until the first client is closed.
 		if got, _ := strconv.Atoi(stats["rpc"]["stalled_clients"]); got < stalledClients {
 			_ = c.UserEvent(context.Background(), "flood", make([]byte, 400), false)
-			return fmt.Errorf("%d of %d", got, stalledClients)
+			return fmt.Errorf("%d of %d; the agent counted: %v", got, stalledClients, stats["rpc"])
 		}
 		return nil
 	})
 }
 
-// stall connects clients that subscribe to events and the log, but do not read.
+// stall connects clients that subscribe to events and the log, and then stop reading.
 func (a *agent) stall(t *testing.T) {
 	for range stalledClients {
 		nc := a.dial(t)
 		if s, ok := nc.(interface{ SetReadBuffer(int) error }); ok {
 			_ = s.SetReadBuffer(4096) // so that the kernel buffers little
 		}
-		_, _ = nc.Write(slices.Concat(shake(), ask("stream", 2, "\x81\xa4Type\xa1*"), ask("monitor", 3, "\x81\xa8LogLevel\xa5TRACE")))
+		exchange(t, nc, slices.Concat(shake(), ask("stream", 2, "\x81\xa4Type\xa1*"), ask("monitor", 3, "\x81\xa8LogLevel\xa5TRACE")), 3)
+	}
+}
+
+// exchange sends requests, and waits for the reply to the one with the given Seq.
+func exchange(t *testing.T, nc net.Conn, requests []byte, seq byte) {
+	t.Helper()
+	_ = nc.SetDeadline(time.Now().Add(convergeTimeout))
+	_, err := nc.Write(requests)
+	mustSucceed(t, err)
+	mustSucceed(t, skipReplyHeader(bufio.NewReader(nc), seq))
+}
+
+// skipReplyHeader reads up to the end of the next reply header with the given Seq.
+func skipReplyHeader(in *bufio.Reader, seq byte) error {
+	for {
+		b, err := in.ReadBytes(seq)
+		if err != nil || bytes.HasSuffix(b, append([]byte("\xa3Seq"), seq)) {
+			return err
+		}
 	}
 }
 
@@ -144,28 +180,15 @@ func garbage(t *testing.T, a *agent) {
 	}
 }
 
-// pipeline sends many requests without waiting, and reads all replies.
-func pipeline(t *testing.T, a *agent) {
-	nc := a.dial(t)
+// pipeline sends many requests without waiting, and reads all replies. nc is past its handshake.
+func pipeline(t *testing.T, nc net.Conn) {
 	_ = nc.SetDeadline(time.Now().Add(convergeTimeout))
-	go func() {
-		b := shake()
-		for range pipelinedRequests {
-			b = append(b, ask("members", 7, "")...)
-		}
-		_, _ = nc.Write(b)
-	}()
+	go func() { _, _ = nc.Write(bytes.Repeat(ask("members", 7, ""), pipelinedRequests)) }()
 	in := bufio.NewReader(nc)
 	for range pipelinedRequests {
-		for { // until the end of the next reply header
-			b, err := in.ReadBytes('\x07')
-			if err != nil {
-				t.Errorf("pipelined requests: %v", err)
-				return
-			}
-			if strings.HasSuffix(string(b), "\xa3Seq\x07") {
-				break
-			}
+		if err := skipReplyHeader(in, 7); err != nil {
+			t.Errorf("pipelined requests: %v", err)
+			return
 		}
 	}
 }
