@@ -28,9 +28,12 @@ const (
 	floodEvents       = 20_000 // events for the stalled clients
 	idleClients       = 1000   // clients that send no complete request
 	pipelinedRequests = 10_000 // requests that one client sends without waiting for replies
-	// idleBatch is how many idle clients connect between two calls of the working client. Together
-	// with the other clients, a batch stays below the agent's limit of 512 connections.
+	// idleBatch is how many idle clients connect without a pause for the working client. They must
+	// reach the agent's limit of 512 connections before their logins time out.
 	idleBatch = 100
+	// garbageClients can all connect during one login of the working client. Together with the
+	// stalled clients, they must stay below that limit.
+	garbageClients = 300
 	// memoryGrowthMax bounds the growth of the agent's memory in KiB: for 512 connections, and 1024
 	// records for each of 50 clients.
 	memoryGrowthMax = 96 << 10
@@ -73,6 +76,9 @@ func TestBrokenRPCClientsDoNotAffectOthers(t *testing.T) {
 			}
 			t.Logf("%d calls of another client: median %v, maximum %v; memory %d KiB before, %d KiB at its peak", len(*times), median, longest, before, peak)
 			t.Logf("the agent counted: %v", stats["rpc"])
+			if stats["rpc"]["clients_evicted"] == "" {
+				t.Error("the idle clients did not reach the connection limit")
+			}
 			if peak-before > memoryGrowthMax {
 				t.Errorf("memory grew by %d KiB, want at most %d", peak-before, memoryGrowthMax)
 			}
@@ -164,7 +170,7 @@ func skipReplyHeader(in *bufio.Reader, seq byte) error {
 // garbage sends invalid requests.
 func garbage(t *testing.T, a *agent) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	for i := range 300 {
+	for i := range garbageClients {
 		nc := a.dial(t)
 		b := make([]byte, 1+rng.IntN(2000))
 		for j := range b {
@@ -215,6 +221,7 @@ func (a *agent) dial(t *testing.T) net.Conn {
 	}) {
 		t.Errorf("dial: %v", err)
 		nc, _ = net.Pipe()
+		_ = nc.Close() // so that writes fail instead of blocking
 	}
 	t.Cleanup(func() { _ = nc.Close() })
 	return nc
