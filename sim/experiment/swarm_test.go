@@ -92,6 +92,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{36501297001, 8, "the health score was still falling when the members agreed"},
 		{36501428006, 8, "the first peer was new itself, and a slow push/pull left an event in doubt"},
 		{27011122006, 6, "a second overdue timer after a pause counted as the start of another stall"},
+		{348269686003, 6, "failed fetches from a member that refuses streams delayed those from another"},
 	})
 }
 
