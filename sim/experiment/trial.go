@@ -245,8 +245,6 @@ type trial struct {
 	*Trial
 	sim.Operator
 	load trialLoad
-
-	fetchFailures []uint64 // of each host at the end of the outage in lasting; nil before that
 }
 
 // Run runs the trial until its end or until an invariant is broken.
@@ -370,12 +368,6 @@ func (t *trial) settle(bound time.Duration, since string) time.Duration {
 		// Only periodic push/pulls repair this.
 		more := departureRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
 		w.RunUntil(more, time.Second, func() bool { return settled() || w.Now() >= departureUntil })
-	}
-	if invariant == "exactly-once-events" && t.fetchesHaveBackedOff() {
-		// A member that refuses streams can use up the fetches that the backoff allows. The events
-		// then arrive with a later fetch or a periodic push/pull.
-		more := pushPullRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
-		w.RunUntil(more, time.Second, func() bool { return settled() || invariant != "exactly-once-events" })
 	}
 	if c := w.Config().Swim; invariant == "health-recovers" {
 		// The members agree. Each successful probe since then lowers the score by only one.
