@@ -42,6 +42,7 @@ func (s *site) newBalancer(name, recipe string) *balancer {
 		unit:     "serf-render@" + program,
 		list:     outFlag.FindStringSubmatch(s.printed(recipe, "ARGS="))[1],
 	}
+	b.runsCaddy = recipe == caddyRecipe
 	if recipe == caddyRecipe || recipe == traefikRecipe {
 		b.provide(program)
 	}
@@ -66,6 +67,10 @@ func (b *balancer) enable() {
 	}
 	b.sh(b.commands)
 	b.awaitRenderLog("render: reloaded")
+	if b.runsCaddy {
+		// The clients send too few requests to notice reliably that this setting is missing.
+		b.expect("sysctl -n net.ipv4.tcp_migrate_req", 0, "^1\n$")
+	}
 }
 
 func (b *balancer) logPath() string { return "/run/" + b.unit + ".log" }

@@ -259,7 +259,7 @@ func testCanaryAndSecondService(s *site) {
 	nginx := w.balancers[1]
 	nginx.appendTo("/etc/serf/render/nginx.tmpl", s.printed(secondSection, "upstream api"))
 	nginx.sh(s.printed(secondSection, "sed"))
-	api := s.startTrafficTo("http://"+nginx.Host.Addr+":8080", allServers)
+	api := s.startTrafficTo(nginx.host, "8080", allServers)
 	w.ci.sh("serf watch >changes 2>&1 &")
 	monitor := strings.Replace(s.cronJob(monitorRecipe), "-expect=3", "-expect=7", 1)
 	w.ci.sh("(while :; do " + monitor + " >>mail; echo >>jobs; sleep 1; done) >/dev/null 2>&1 &")

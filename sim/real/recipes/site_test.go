@@ -48,6 +48,8 @@ type host struct {
 	t    *testing.T
 	init *process.Process
 	port string // of the service http, if the host offers it
+
+	runsCaddy bool
 }
 
 // newHost creates a host whose agent has the defaults of the package and the file of Install, and
@@ -96,7 +98,8 @@ func (s *site) newHostWith(serf, name string) *host {
 		}
 		return strings.Contains(log.String(), "ready")
 	})
-	h := &host{machine.NewAgent("serf", name, "-rpc-addr=127.0.0.1:7373", "-config-dir=/etc/serf"), s.T, p, "80"}
+	agent := machine.NewAgent("serf", name, "-rpc-addr=127.0.0.1:7373", "-config-dir=/etc/serf")
+	h := &host{Agent: agent, t: s.T, init: p, port: "80"}
 	h.RPC = "127.0.0.1:7373"
 	// nsenter stays as the parent of a command, and is the process that a test kills.
 	h.Wrapper = strings.Fields(fmt.Sprintf("nsenter --target=%d --mount --net --pid=/proc/%[1]d/ns/pid_for_children "+

@@ -4,6 +4,7 @@ package recipes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"serf/sim/real/process"
@@ -24,6 +26,11 @@ const (
 	sampleInterval = 10 * time.Millisecond
 	// sampleResponses is how many responses in a row show which servers a load balancer uses.
 	sampleResponses = 30
+	// caddyResetsMax is how many of a client's connections Caddy may reset. Each reload replaces
+	// Caddy's listening socket. Even with tcp_migrate_req, Linux resets a connection if one core
+	// completes its handshake while another closes the old socket. This happens without serf too,
+	// and is too rare to hit a client twice.
+	caddyResetsMax = 1
 )
 
 // traffic is a client that sends requests to a load balancer until it is stopped or the test ends.
@@ -35,22 +42,24 @@ type traffic struct {
 	mu        sync.Mutex
 	responses []string // "web1 v1.2.2", or an error
 	failures  []string
+	// resetsAllowed is how many more resets count as neither a response nor a failure.
+	resetsAllowed int
 }
 
 // startTraffic returns when the load balancer on h uses exactly the given servers. From then on,
-// a request that fails also fails the test.
+// a request that fails also fails the test, except as caddyResetsMax allows.
 func (s *site) startTraffic(h *host, servers string) *traffic {
 	s.Helper()
-	return s.startTrafficTo("http://"+h.Host.Addr, servers)
+	return s.startTrafficTo(h, "80", servers)
 }
 
-func (s *site) startTrafficTo(url, servers string) *traffic {
+func (s *site) startTrafficTo(h *host, port, servers string) *traffic {
 	s.Helper()
 	// Until then, a request to a server that has vanished must not hold up the next ones.
-	early := s.sendRequests(url, time.Second)
+	early := s.sendRequests(h, port, time.Second)
 	early.awaitServers(servers)
 	early.stop()
-	tr := s.sendRequests(url, process.Timeout)
+	tr := s.sendRequests(h, port, process.Timeout)
 	s.Cleanup(tr.report)
 	return tr
 }
@@ -64,12 +73,16 @@ func (s *site) dial(ctx context.Context, network, addr string) (conn net.Conn, e
 	return conn, err
 }
 
-func (s *site) sendRequests(url string, timeout time.Duration) *traffic {
+func (s *site) sendRequests(h *host, port string, timeout time.Duration) *traffic {
+	url := "http://" + net.JoinHostPort(h.Host.Addr, port)
 	// On a connection that it has used before, the client would repeat a failed request.
 	client := &http.Client{Transport: &http.Transport{DialContext: s.dial, DisableKeepAlives: true}, Timeout: timeout}
 	ctx, cancel := context.WithCancel(s.Context())
 	var wg sync.WaitGroup
 	tr := &traffic{site: s, stop: func() { cancel(); wg.Wait() }, tick: time.NewTicker(requestInterval)}
+	if h.runsCaddy {
+		tr.resetsAllowed = caddyResetsMax
+	}
 	wg.Go(func() {
 		for ; ctx.Err() == nil; <-tr.tick.C {
 			tr.record(bodyOf(client.Get(url)))
@@ -82,6 +95,11 @@ func (s *site) sendRequests(url string, timeout time.Duration) *traffic {
 func (tr *traffic) record(body string, err error) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
+	if tr.resetsAllowed > 0 && errors.Is(err, syscall.ECONNRESET) {
+		tr.resetsAllowed--
+		tr.site.Logf("allowed a reset: %v", err)
+		return
+	}
 	if err != nil {
 		body = err.Error()
 		tr.failures = append(tr.failures, time.Now().Format("15:04:05.000 ")+body)
