@@ -28,8 +28,8 @@ const (
 	sampleResponses = 30
 	// caddyResetsMax is how many of a client's connections Caddy may reset. Each reload replaces
 	// Caddy's listening socket. Even with tcp_migrate_req, Linux resets a connection if one core
-	// completes its handshake while another closes the old socket. This happens without serf too,
-	// and is too rare to hit a client twice.
+	// completes the handshake while another closes the old socket. This happens without serf too,
+	// and is very unlikely to hit a client twice.
 	caddyResetsMax = 1
 )
 
