@@ -19,7 +19,7 @@ type KeyRequest struct {
 // KeyPlanNone is the KeyRequest.Plan that withdraws the sender's plan.
 const KeyPlanNone = "none"
 
-var keyRequestFields = []string{"Key", "Plan"}
+var keyRequestFields = []string{"Key", "", "Plan"}
 
 // AppendKeyRequest appends m with its type byte:
 //
@@ -79,7 +79,7 @@ type KeyResponse struct {
 }
 
 var keyResponseFields = []string{
-	"Result", "Message", "Keys", "PrimaryKey", "NotStored", "Rival", "Absent", "Failed", "Left",
+	"Result", "Message", "Keys", "PrimaryKey", "", "NotStored", "Rival", "Absent", "Failed", "Left",
 }
 
 // AppendKeyResponse appends m with its type byte:

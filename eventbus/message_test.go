@@ -116,6 +116,18 @@ func TestKeyRequestTypeByteIsIgnored(t *testing.T) {
 	}
 }
 
+// HashiCorp Serf skips additional elements of the array form, whatever they are.
+func TestAdditionalArrayElementsAreNotExtensions(t *testing.T) {
+	request, err := DecodeKeyRequest([]byte("\x07\x92\xa3key\xa4none"))
+	if err != nil || string(request.Key) != "key" || request.Plan != "" {
+		t.Errorf("got %+v and %v, want only the key", request, err)
+	}
+	response, err := DecodeKeyResponse([]byte("\x08\x96\xc3\xa0\xc0\xa1k\xc3\x07"))
+	if err != nil || response.PrimaryKey != "k" || response.NotStored {
+		t.Errorf("got %+v and %v, want only the result and the primary key", response, err)
+	}
+}
+
 func TestKeyResponseCodec(t *testing.T) {
 	testutil.CodecTest[KeyResponse]{
 		Draw: func(t *rapid.T) KeyResponse {

@@ -44,11 +44,31 @@ func encodeAny(m any) []byte {
 	case wire.LeaveIntent:
 		return wire.AppendLeave(nil, m)
 	case wire.JoinIntent:
-		return wire.AppendJoin(nil, m)
+		return encodeJoin(m)
 	case PushPull:
 		return encodePushPull(&m)
 	}
 	panic(fmt.Sprintf("unknown message %T", m))
+}
+
+// encodeJoin returns m with its offer, which wire.AppendJoin omits.
+func encodeJoin(m wire.JoinIntent) []byte {
+	plain := wire.AppendJoin(nil, m)
+	offer := map[string]uint64{"EventLTime": m.Offer.LTime, "EventHash": m.Offer.Hash}
+	return append(beginMap([]byte{plain[0]}, 2, offer), plain[2:]...)
+}
+
+// beginMap appends the header of a map, and the extensions that are not 0. The caller appends n
+// more fields.
+func beginMap(dst []byte, n int, extensions map[string]uint64) []byte {
+	var fields []byte
+	for _, name := range slices.Sorted(maps.Keys(extensions)) {
+		if value := extensions[name]; value != 0 {
+			fields = msgpack.AppendUint(msgpack.AppendRawString(fields, name), value)
+			n++
+		}
+	}
+	return append(msgpack.AppendMap(dst, n), fields...)
 }
 
 // encodePushPull returns s as a peer sends it.
@@ -74,14 +94,18 @@ func appendSlots(dst []byte, slots []*wire.EventSlot) []byte {
 			dst = append(dst, 0xc0)
 			continue
 		}
-		dst = msgpack.AppendRawString(msgpack.AppendMap(dst, 2), "Events")
+		dst = msgpack.AppendRawString(beginMap(dst, 2, map[string]uint64{"Time": slot.Time}), "Events")
 		if slot.Events == nil {
 			dst = append(dst, 0xc0)
 		} else {
 			dst = msgpack.AppendArray(dst, len(slot.Events))
 		}
 		for _, e := range slot.Events {
-			dst = msgpack.AppendRawString(msgpack.AppendMap(dst, 2), "Name")
+			extensions := map[string]uint64{"Age": e.Age, "MinAge": e.MinAge, "MaxAge": e.MaxAge}
+			if e.Coalesce {
+				extensions["CC"] = 1 // decodes as true
+			}
+			dst = msgpack.AppendRawString(beginMap(dst, 2, extensions), "Name")
 			dst = msgpack.AppendRawString(dst, e.Name)
 			dst = msgpack.AppendBytes(msgpack.AppendRawString(dst, "Payload"), e.Payload)
 		}
@@ -327,6 +351,10 @@ func FuzzDecodeMessage(f *testing.F) {
 		// Decoded, this takes much more memory than its bytes.
 		f.Add([]byte("\x02\x81" + head + strings.Repeat(element, 4096)))
 	}
+	// The vectors lack our extensions.
+	f.Add(wire.AppendOffer(nil, "a", eventbus.EventKey{LTime: 7, Hash: 8}))
+	f.Add([]byte("\x02\x81\xa6Events\x91\x82\xa4Time\x09" +
+		"\xa6Events\x91\x84\xa2CC\xc3\xa3Age\x01\xa6MinAge\x02\xa6MaxAge\x03"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, name := range []string{"leave", "join", "push_pull"} {
 			var m any

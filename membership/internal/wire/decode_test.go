@@ -59,6 +59,20 @@ func TestOnlySlotsWithContentAreKept(t *testing.T) {
 	testutil.Want(t, "truncated slots", len(d.Slots()), 0)
 }
 
+// HashiCorp Serf skips additional elements of the array form, whatever they are.
+func TestAdditionalArrayElementsAreNotExtensions(t *testing.T) {
+	join, err := DecodeJoin([]byte("\x01\x93\x05\xa1a\x07"))
+	testutil.Require(t, err)
+	testutil.Want(t, "join", join, JoinIntent{LTime: 5, Node: "a"})
+
+	const event = "\x94\xa1e\xc0\xc3\x07"
+	d := NewDecoder("test", 1, []byte("\x01\x80\x91\x93\x05\x91"+event+"\x09"), nil)
+	slots := d.Slots()
+	testutil.Require(t, d.Err())
+	testutil.Want(t, "PeerTime", PeerTime(slots), 0)
+	testutil.Want(t, "events", fmt.Sprint(slots[0].Events), "[{e [] false 0 0 0}]")
+}
+
 // The tags of thousands of members stay in memory.
 func TestLongTagNeedsLittleMoreMemoryThanItsText(t *testing.T) {
 	const members = 1000
