@@ -54,3 +54,18 @@ func rotate(t *testing.T, o Options, n int) *World {
 func TestRotationsDuringChurnLeaveOnePrimaryKey(t *testing.T) {
 	rotate(t, Options{Seed: 51, Direct: true}, 10)
 }
+
+func TestRotationCountsAStepWhoseMemberHasRestarted(t *testing.T) {
+	o := Options{Seed: 1, Hosts: 3, Network: lan, Direct: true, Key: []byte("0123456789abcdef")}
+	w := joined(t, o)
+	r := NewRotation(w, rand.New(rand.NewPCG(o.Seed, 99)), o.Key, func() {})
+	r.Begin()
+	w.Run(time.Microsecond) // the first step has begun, but no response has arrived
+	for i := range o.Hosts {
+		w.Crash(i)
+	}
+	form(t, w)
+	w.Run(2 * time.Minute)
+	testutil.Want(t, "rotations", r.Finished, 1)
+	testutil.Want(t, "repeated steps", r.Retries, 1)
+}
