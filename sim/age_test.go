@@ -232,3 +232,34 @@ func TestFirstPeerWithoutATimeRulesOutNoRecentEvent(t *testing.T) {
 		t.Error(v)
 	}
 }
+
+// As above, but the agent restarts before its failure is known. The first peer pings it, so it
+// joins that peer by itself. An operator's join with another host is in progress meanwhile.
+func TestAutomaticJoinRulesOutNoRecentEvent(t *testing.T) {
+	const first, ahead, restarted = 0, 1, 2
+	cfg := membership.DefaultLAN()
+	cfg.EventHold = time.Millisecond // the ping arrives later
+	w := newWorld(t, Options{
+		Seed: 1, Hosts: 3, Network: lan, Direct: true, Cluster: &cfg, StartupOf: func(int) Startup { return Startup{} },
+	})
+	w.Check(Invariants(w)...)
+	w.hosts[first].skew, w.hosts[ahead].skew = -time.Hour, time.Hour
+	form(t, w)
+	got := deploys(w)
+	w.Partition(ahead)
+	testutil.Require(t, w.Deploy(ahead, "deploy", "old"))
+	for _, name := range []string{"a", "b"} {
+		testutil.Require(t, w.Event(first, name, nil))
+	}
+	w.Run(time.Minute)
+	w.Crash(restarted)
+	testutil.Require(t, w.Start(restarted))
+	testutil.Require(t, w.Join(restarted, ahead))
+	w.Run(15 * time.Second)
+	w.Heal()
+	w.Run(2 * time.Minute)
+	testutil.WantList(t, "deploys of the restarted agent", got[restarted], "old")
+	if v := w.Violation(); v != nil {
+		t.Error(v)
+	}
+}

@@ -262,7 +262,7 @@ func (h *host) receiveState(from int, x swim.Exchange, l letter, opened int64) {
 	// gossip has added a member to its state.
 	isPeer := from != h.index || len(s.Members) > 1
 	if isPeer && h.seen.firstClock == 0 {
-		h.seen.firstClock = h.floorOf(x, l)
+		h.seen.firstClock = h.floorOf(from, x, l)
 	}
 	transit := time.Duration(max(0, h.world.clock.now-opened))
 	if err := h.cluster.HandleStateAfter(h.now(), x, s, transit); err == nil && from != h.index && !h.seen.synced {
@@ -281,8 +281,10 @@ func (h *host) receiveState(from int, x swim.Exchange, l letter, opened int64) {
 // A peer sends no time of day if it stores no event, or if its clock is before 1970, as half of the
 // wrong clocks are here. An agent without join addresses that has been running for a while takes
 // that peer for HashiCorp Serf, whose recent events may be new.
-func (h *host) floorOf(x swim.Exchange, l letter) uint64 {
-	wasFound := !h.startup().RetryJoin && (x.IsAccepted() || !l.state.Join)
+func (h *host) floorOf(peer int, x swim.Exchange, l letter) uint64 {
+	// A restarted agent also joins a member that pings it, without a command.
+	isCommand := !x.IsAccepted() && l.state.Join && slices.Contains(h.seen.joining, peer)
+	wasFound := !h.startup().RetryJoin && !isCommand
 	hasJustStarted := time.Duration(h.world.clock.now-h.born) < h.world.Config().EventHold
 	hasTime := l.after1970 && bytes.Contains(l.state.User, []byte("\xa7Payload"))
 	if !wasFound || hasJustStarted || hasTime {

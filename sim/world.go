@@ -236,12 +236,17 @@ func (w *World) JoinThen(i int, others []int, done func(*membership.Done)) error
 // it ends, whereas that of the join addresses belongs to the start.
 func (w *World) join(i int, others []int, byHand bool, then func(*membership.Done)) error {
 	h := &w.hosts[i]
+	others = slices.Clone(others) // done reads them after the caller has returned
 	var targets []membership.JoinTarget
 	for _, o := range others {
 		targets = append(targets, membership.JoinTarget{Addr: w.hosts[o].addr()})
 	}
 	ignores := byHand && h.startup().onlyNew() && slices.ContainsFunc(others, h.lacks)
 	done := func(d *membership.Done) {
+		for _, o := range others {
+			k := slices.Index(h.seen.joining, o)
+			h.seen.joining = slices.Delete(h.seen.joining, k, k+1)
+		}
 		if ignores && d.Err == nil {
 			w.see(Sight{Kind: SawSync, Host: i, Life: h.lives})
 		}
@@ -250,7 +255,11 @@ func (w *World) join(i int, others []int, byHand bool, then func(*membership.Don
 		}
 	}
 	return h.command(func(c *membership.Cluster, now time.Time) error {
-		return c.Join(now, h.token(done), targets, h.startup().onlyNew())
+		err := c.Join(now, h.token(done), targets, h.startup().onlyNew())
+		if err == nil {
+			h.seen.joining = append(h.seen.joining, others...)
+		}
+		return err
 	})
 }
 
