@@ -233,8 +233,8 @@ func TestFirstPeerWithoutATimeRulesOutNoRecentEvent(t *testing.T) {
 	}
 }
 
-// As above, but the agent restarts before its failure is known. The first peer pings it, so it
-// joins that peer by itself. An operator's join with another host is in progress meanwhile.
+// The agent restarts before its failure is known. A peer that sends no time of day pings it, so it
+// joins that peer automatically. An operator's join with another host is in progress meanwhile.
 func TestAutomaticJoinRulesOutNoRecentEvent(t *testing.T) {
 	const first, ahead, restarted = 0, 1, 2
 	cfg := membership.DefaultLAN()

@@ -19,7 +19,7 @@ type seen struct {
 	synced     bool          // see SawSync
 	behind     time.Duration // see checker.Host.Behind
 	firstClock uint64        // the floorOf the first peer, or 0
-	joining    []int         // the hosts that Join commands in progress contact
+	joining    []int         // the targets of the Join commands in progress
 	// If there is only a tracer, these replace detector.
 	generation uint64
 	known      []Known // by host
