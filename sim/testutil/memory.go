@@ -24,8 +24,8 @@ func CheckMemory(t testing.TB, size int, work func()) {
 	CheckMemoryLimit(t, size, memoryFactor*size+memoryBase, work)
 }
 
-// CheckMemoryLimit is CheckMemory with a limit in bytes, for work that decompresses or compiles its
-// input.
+// CheckMemoryLimit is CheckMemory with a limit in bytes, for work that needs more, such as work
+// that decompresses, compiles or quotes its input.
 func CheckMemoryLimit(t testing.TB, size, limit int, work func()) {
 	t.Helper()
 	if estimateAllocated(work) <= uint64(limit) {

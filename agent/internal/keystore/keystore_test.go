@@ -112,10 +112,11 @@ func FuzzDecodeKeys(f *testing.F) {
 	f.Add([]byte(`["MDEyMzQ1Njc4OWFiY2RlZg==","ZmVkY2JhOTg3NjU0MzIxMA=="]`))
 	f.Add([]byte(`[null,"="]`))
 	f.Add([]byte("[" + strings.Repeat(`"",`, 2000) + `""]`))
+	f.Add([]byte("[" + strings.Repeat("1,", 32<<10) + "1]"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var keys [][]byte
 		var err error
-		testutil.CheckMemory(t, len(b), func() { keys, err = Decode(b) })
+		testutil.CheckMemoryLimit(t, len(b), 128*len(b)+64<<10, func() { keys, err = Decode(b) })
 		if err != nil {
 			return
 		}

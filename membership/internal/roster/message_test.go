@@ -351,6 +351,10 @@ func FuzzDecodeMessage(f *testing.F) {
 		// Decoded, this takes much more memory than its bytes.
 		f.Add([]byte("\x02\x81" + head + strings.Repeat(element, 4096)))
 	}
+	// An empty event takes one byte in the message and 72 bytes in memory. Go rounds a list of 456
+	// events up to 40 KiB.
+	slot := "\x92\x01\xdc\x01\xc8" + strings.Repeat("\x80", 456)
+	f.Add([]byte("\x02\x81\xa6Events\xdc\x00\x23" + strings.Repeat(slot, 35)))
 	// The vectors lack our extensions.
 	f.Add(wire.AppendOffer(nil, "a", eventbus.EventKey{LTime: 7, Hash: 8}))
 	f.Add([]byte("\x02\x81\xa6Events\x91\x82\xa4Time\x09" +
@@ -359,7 +363,8 @@ func FuzzDecodeMessage(f *testing.F) {
 		for _, name := range []string{"leave", "join", "push_pull"} {
 			var m any
 			var err error
-			testutil.CheckMemory(t, len(b), func() { m, err = decodeAny(name, b) })
+			limit := 128*len(b) + 64<<10
+			testutil.CheckMemoryLimit(t, len(b), limit, func() { m, err = decodeAny(name, b) })
 			if err != nil {
 				continue
 			}
