@@ -66,10 +66,14 @@ func hideSecrets(text string) string {
 // findSecret returns where the name and the value of the first setting or flag begin that is named
 // as a secret. Both are -1 if there is none.
 func findSecret(text string) (name, value int) {
+	searched := 0
 	for start, end := range names(text) {
-		if containsAny(strings.ToLower(text[start:end]), secretWords) {
+		// A name that continues after a colon is yielded again. Searching it from its start each
+		// time would take minutes for a join request of 1 MiB.
+		if containsAny(strings.ToLower(text[max(start, searched):end]), secretWords) {
 			return start, end + 1
 		}
+		searched = end
 	}
 	return -1, -1
 }
