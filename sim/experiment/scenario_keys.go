@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"serf/sim/experiment/internal/harness"
@@ -32,13 +33,15 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 	p.expect(w, p.For)
 	var took report.Sample
 	var begun time.Duration
+	var isRotating bool
 	var rotation *sim.Rotation
 	next := func() {
-		begun = w.Now()
+		begun, isRotating = w.Now(), true
 		rotation.Begin()
 	}
 	rotation = sim.NewRotation(w, rand.New(rand.NewPCG(p.Seed, randomStream("key"))), harness.Key, func() {
 		took.Add((w.Now() - begun).Seconds())
+		isRotating = false
 		w.At(keysPause, next)
 	})
 	begin, before := w.Now(), w.Counts()
@@ -61,6 +64,10 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 	if p.schedule.lostHost() {
 		r.Notes = append(r.Notes, "A fault has removed a member for good, so no further rotation can "+
 			"finish. Unlike serf keys -rotate, this scenario also waits for members that have left.")
+	}
+	// If a member stays down until the end, only the fast rotations before its crash have a time.
+	if isRotating && len(took.Values) > 0 && (w.Now()-begun).Seconds() > slices.Max(took.Values) {
+		r.Notes = append(r.Notes, report.UnfinishedRotationNote)
 	}
 	p.finish(r, t)
 	return r, nil
