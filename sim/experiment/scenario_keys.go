@@ -66,7 +66,7 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 			"finish. Unlike serf keys -rotate, this scenario also waits for members that have left.")
 	}
 	// If a member stays down until the end, only the fast rotations before its crash have a time.
-	if isRotating && len(took.Values) > 0 && (w.Now()-begun).Seconds() > slices.Max(took.Values) {
+	if isRotating && (len(took.Values) == 0 || (w.Now()-begun).Seconds() > slices.Max(took.Values)) {
 		r.Notes = append(r.Notes, report.UnfinishedRotationNote)
 	}
 	p.finish(r, t)

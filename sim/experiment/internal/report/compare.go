@@ -103,7 +103,9 @@ func writeComparison(w io.Writer, a, b, d *Report) {
 	WriteColumns(w, rows)
 	for _, r := range []*Report{a, b} {
 		for _, note := range r.Notes {
-			if r == a || !slices.Contains(a.Notes, note) {
+			if !slices.Contains(a.Notes, note) || !slices.Contains(b.Notes, note) {
+				writeWrapped(w, "", fmt.Sprintf("%s This applies only to %.1s.", note, r.Variant))
+			} else if r == a {
 				writeWrapped(w, "", note)
 			}
 		}

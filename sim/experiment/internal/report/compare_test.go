@@ -44,3 +44,16 @@ func TestComparisonIsOneTable(t *testing.T) {
 		}
 	}
 }
+
+func TestComparisonSaysWhichRunANoteIsAbout(t *testing.T) {
+	a := &Report{Notes: []string{"Both.", "First."}}
+	b := &Report{Notes: []string{"Both.", "Second."}}
+	var text strings.Builder
+	if err := Write(&text, "text", Compare(a, b, "x=2")...); err != nil {
+		t.Fatal(err)
+	}
+	const want = "Both.\nFirst. This applies only to A.\nSecond. This applies only to B.\n"
+	if !strings.Contains(strings.ReplaceAll(text.String(), "\n\n", "\n"), want) {
+		t.Errorf("got\n%s\nwant it to contain\n%s", text.String(), want)
+	}
+}
