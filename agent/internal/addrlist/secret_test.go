@@ -1,6 +1,7 @@
 package addrlist
 
 import (
+	"strings"
 	"testing"
 
 	"serf/sim/testutil"
@@ -20,4 +21,11 @@ func TestRedactOmitsOnlyWhatMayBeSecret(t *testing.T) {
 	for _, addr := range []string{"web1:7946", "zone=a/web1", "file:/etc/a=b", "exec:/opt/secret/list tag_key=token web"} {
 		testutil.Want(t, addr, Redact(addr), addr)
 	}
+}
+
+// The address is one name that continues after each colon. Searching it repeatedly allocates over
+// 4,000 bytes per byte. The limit allows for the race detector, which discards buffers of regexp.
+func TestRedactSearchesALongNameOnlyOnce(t *testing.T) {
+	addr := strings.Repeat(`"-A:`, 16<<10) + "=/["
+	testutil.CheckMemoryLimit(t, len(addr), 512*len(addr), func() { Redact(addr) })
 }

@@ -120,8 +120,6 @@ func FuzzParseJoinAddr(f *testing.F) {
 	// parseJoinAddr quotes this invalid port three times, twice in an error that it discards.
 	// Quoting turns each byte into four.
 	f.Add("a:" + strings.Repeat("\xf5", 16<<10) + "=b")
-	// The search for a secret takes this for one name that continues after each colon.
-	f.Add(strings.Repeat(`"-A:`, 4<<10) + "=/[")
 	f.Fuzz(func(t *testing.T, text string) {
 		var p joinAddr
 		var err error
