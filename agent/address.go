@@ -15,6 +15,18 @@ import (
 var errNoBind = errors.New(`agent: no bind address: set Config.Bind, ` +
 	`for example to netip.MustParseAddrPort("0.0.0.0:0") for a free port of all interfaces`)
 
+// errPublic begins like the error of HashiCorp Serf on such a host.
+var errPublic = errors.New("no private IP address found, and explicit IP not provided: " +
+	"without an encryption key, any host on the internet could join; set a key, or the address to bind")
+
+// isPrivateOnly reports whether an agent at bound must keep hosts on the internet out, because no
+// key does, and nobody has chosen its address.
+func (c Config) isPrivateOnly(bound netip.AddrPort) bool {
+	isChosen := c.Transport != nil || bound.Addr() != netip.IPv4Unspecified() ||
+		namesHost(c.Cluster.Swim.Advertise) || c.AdvertiseNetwork.IsValid()
+	return !isChosen && c.Keyring.Len() == 0
+}
+
 // bindAddr returns the address to bind for Config.Bind. Package net gives ":8401" no IP address,
 // and means all interfaces.
 func bindAddr(bind netip.AddrPort) netip.AddrPort {

@@ -3,25 +3,21 @@ package advertise
 import (
 	"net/netip"
 
+	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
-	"serf/transport"
 )
 
 // WarnPublic warns if hosts outside the local network may reach this agent. configured reports
 // whether the operator has chosen the advertised address.
 func WarnPublic(log *journal.Journal, bound, advertised netip.Addr, configured, encrypted bool) {
-	if bound == netip.IPv4Unspecified() && !configured && isPublic(advertised) {
+	if bound == netip.IPv4Unspecified() && !configured && netaddr.IsPublic(advertised) {
 		log.Printf(journal.Warn, "agent", "this host has only public addresses: members reach this agent at %v "+
 			"(-advertise or -bind chooses another address)", advertised)
 	}
 	if bound.IsUnspecified() {
 		bound = advertised
 	}
-	if isPublic(bound) && !encrypted {
+	if netaddr.IsPublic(bound) && !encrypted {
 		log.Printf(journal.Warn, "memberlist", "Binding to public address without encryption!")
 	}
-}
-
-func isPublic(addr netip.Addr) bool {
-	return addr.IsGlobalUnicast() && !transport.IsPrivate(addr.Unmap())
 }

@@ -5,7 +5,18 @@ package netaddr
 import (
 	"net"
 	"net/netip"
+
+	"serf/transport"
 )
+
+// reserved is not routed on the internet. Some clusters give its addresses to their containers.
+var reserved = netip.MustParsePrefix("240.0.0.0/4")
+
+// IsPublic reports whether addr can be an address on the internet.
+func IsPublic(addr netip.Addr) bool {
+	addr = addr.Unmap()
+	return addr.IsGlobalUnicast() && !transport.IsPrivate(addr) && !reserved.Contains(addr)
+}
 
 // Unmap returns addr with an IPv4 address in its short form.
 func Unmap(addr netip.AddrPort) netip.AddrPort {

@@ -156,7 +156,8 @@ func TestPublicAddressIsUsedWithoutPrivateOne(t *testing.T) {
 		public := fmt.Sprintf("203.0.113.%d", i+1)
 		h.IP("addr del " + h.Addr + "/16 dev eth0")
 		h.IP("addr add " + public + "/24 dev eth0")
-		all = append(all, startOn(t, ours, h, fmt.Sprintf("n%d", i+1), 7946, "-retry-join=203.0.113.1"))
+		all = append(all, startOn(t, ours, h, fmt.Sprintf("n%d", i+1), 7946, "-retry-join=203.0.113.1",
+			"-encrypt=MDEyMzQ1Njc4OWFiY2RlZg=="))
 		all[i].AwaitLog(t, "[WARN] agent: this host has only public addresses: members reach this agent at "+public)
 	}
 	awaitMembers(t, all, map[string]string{"n1": "alive", "n2": "alive"})
