@@ -52,6 +52,18 @@ func (c *conn) anonymous() control.Grant {
 	return control.Anonymous(role)
 }
 
+// isStranger reports whether the client has its role only because no setting limits other users.
+// Scripts for HashiCorp Serf rely on that role. But with the keys, a client could become a member.
+func (c *conn) isStranger() bool {
+	if c.grant.Name != "" || c.server.cfg.OtherUsers != auth.None {
+		return false
+	}
+	if p := clientProcess(c.net); p.known {
+		return !control.IsOwner(p.uid)
+	}
+	return c.server.seesUsers.Load()
+}
+
 // isOwner reports whether the client is a process of root or of the agent's user.
 func isOwner(nc net.Conn) bool {
 	p := clientProcess(nc)

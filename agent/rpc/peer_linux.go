@@ -17,30 +17,48 @@ const (
 // processOfTCP asks the kernel for the user that owns the other end of a TCP connection. The user
 // is not known if that end is on another host or in another network namespace.
 func processOfTCP(nc net.Conn) process {
-	client, isTCP := nc.RemoteAddr().(*net.TCPAddr)
-	server, _ := nc.LocalAddr().(*net.TCPAddr)
-	if !isTCP || server == nil {
-		return process{}
+	s, found := findSocket(nc.RemoteAddr(), nc.LocalAddr())
+	return process{known: found && !s.isClosed && !s.isListener, uid: s.uid}
+}
+
+// revealsUsers reports whether the kernel tells who owns the TCP listener at addr. gVisor and
+// kernels without the module tcp_diag do not.
+func revealsUsers(addr net.Addr) bool {
+	_, found := findSocket(addr, addr)
+	return found
+}
+
+// socket is what the kernel reveals about a TCP socket.
+type socket struct {
+	uid        int
+	isClosed   bool // it then seems to belong to root
+	isListener bool // without a connection, the kernel reports a listener on that port
+}
+
+// findSocket returns the socket of this host that connects from one address to another.
+func findSocket(from, to net.Addr) (s socket, found bool) {
+	source, _ := from.(*net.TCPAddr)
+	destination, _ := to.(*net.TCPAddr)
+	if source == nil || destination == nil {
+		return s, false
 	}
 	fd, err := syscall.Socket(syscall.AF_NETLINK, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, syscall.NETLINK_INET_DIAG)
 	if err != nil {
-		return process{}
+		return s, false
 	}
 	defer syscall.Close(fd)
-	if syscall.Sendto(fd, diagRequest(client, server), 0, &syscall.SockaddrNetlink{Family: syscall.AF_NETLINK}) != nil {
-		return process{}
+	if syscall.Sendto(fd, diagRequest(source, destination), 0, &syscall.SockaddrNetlink{Family: syscall.AF_NETLINK}) != nil {
+		return s, false
 	}
 	reply := make([]byte, 1024)
 	// The kernel has replied during Sendto.
 	n, _, err := syscall.Recvfrom(fd, reply, syscall.MSG_DONTWAIT)
 	if err != nil || n < syscall.NLMSG_HDRLEN+diagReplyBytes || binary.NativeEndian.Uint16(reply[4:]) != diagByFamily {
-		return process{}
+		return s, false
 	}
-	socket := reply[syscall.NLMSG_HDRLEN:]
-	state, uid, inode := socket[1], binary.NativeEndian.Uint32(socket[64:]), binary.NativeEndian.Uint32(socket[68:])
-	// A socket that was closed has no inode, and seems to belong to root. Without a connection, the
-	// kernel reports a listener on the client's port.
-	return process{known: inode != 0 && state != diagListening, uid: int(uid)}
+	message := reply[syscall.NLMSG_HDRLEN:]
+	state, uid, inode := message[1], binary.NativeEndian.Uint32(message[64:]), binary.NativeEndian.Uint32(message[68:])
+	return socket{uid: int(uid), isClosed: inode == 0, isListener: state == diagListening}, true
 }
 
 // diagRequest returns the request for the socket that connects from one address to another.

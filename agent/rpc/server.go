@@ -29,7 +29,8 @@ type ServerConfig struct {
 	// Anonymous is the role of clients that are admitted without a token; None means Operator.
 	Anonymous auth.Role
 	// OtherUsers is the highest role of clients without a token, except processes of root and of
-	// the agent's user on this host. Only Linux reveals the user. None means no limit.
+	// the agent's user on this host. Only Linux reveals the user. None means that they
+	// may do everything except read and change keys, or everything where no user is revealed.
 	OtherUsers auth.Role
 	// Tokens are further tokens, each with a role. AuthKey has the role operator. Connected clients
 	// follow changes of the file. If a subscription is no longer allowed, its connection ends.
@@ -114,6 +115,8 @@ type Server struct {
 	running  sync.WaitGroup // Serve and conns; Add under mu while open
 	counters counters
 	commands atomic.Uint64 // that were read
+
+	seesUsers atomic.Bool // the kernel reveals the users of local TCP clients
 
 	mu        sync.Mutex
 	closed    bool
@@ -204,6 +207,9 @@ func (s *Server) Serve(ln net.Listener) error {
 		return ln.Close()
 	}
 	defer s.running.Done()
+	if revealsUsers(ln.Addr()) {
+		s.seesUsers.Store(true)
+	}
 	backoff := acceptBackoffMin
 	for {
 		nc, err := ln.Accept()

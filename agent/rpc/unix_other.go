@@ -17,3 +17,5 @@ func lockDirectory(string) (unlock func()) { return func() {} }
 func processOf(*net.UnixConn) process { return process{} }
 
 func processOfTCP(net.Conn) process { return process{} }
+
+func revealsUsers(net.Addr) bool { return false }

@@ -112,7 +112,7 @@ func rejectionRemedy(text string) string {
 	switch {
 	case strings.HasPrefix(text, "Permission denied: "):
 		return "pass a token with this role (-rpc-auth-file), " +
-			"or run the command as root on the agent's host if rpc_other_users is set"
+			"or run the command as root on the agent's host (see rpc_other_users)"
 	case strings.Contains(text, " is set by the check "):
 		return "to drain the service, use serf tags -set drain_NAME=REASON"
 	case strings.HasPrefix(text, tooManyClients):

@@ -13,10 +13,11 @@ func TestHostFromDebianGetsTheDefaults(t *testing.T) {
 	h := newHost(t)
 	h.run(`echo "{\"encrypt_key\": \"$(serf keygen)\"}" >/etc/serf/serf.json; systemctl enable --now serf`)
 	h.waitFor("serf members")
-	h.wants(h.upgrade(), "every local user can read the encryption key", "no snapshot", "/usr/share/doc/serf/reference/differences.md")
-	h.run("runuser -u nobody -- serf keys -list")
+	h.wants(h.upgrade(), "every local user can stop the agent", "no snapshot", "/usr/share/doc/serf/reference/differences.md")
+	h.wants(h.run("! runuser -u nobody -- serf keys -list"), "Permission denied")
+	h.run("runuser -u nobody -- serf tags -set a=b")
 	h.run("cp /usr/lib/serf/defaults.json /etc/serf/00-defaults.json; systemctl restart serf")
-	h.wants(h.run("! runuser -u nobody -- serf keys -list"), "Permission denied", "as root on the agent's host")
+	h.wants(h.run("! runuser -u nobody -- serf tags -set a=b"), "Permission denied", "as root on the agent's host")
 	h.waitFor("test -e /var/lib/serf/snapshot")
 }
 

@@ -72,7 +72,7 @@ func (a *agentProcess) serveRPC() error {
 // a token.
 func (a *agentProcess) otherUsersRole() auth.Role {
 	if a.config.RPCTLSClientCA != "" {
-		return auth.None
+		return auth.Operator
 	}
 	return a.resolved.RPCOtherUsers
 }
