@@ -33,6 +33,10 @@ type Options struct {
 	Addr string
 	// AuthKey is the token that the agent requires; empty means none.
 	AuthKey string
+	// CheckOwner rejects a local TCP server, before it gets the token, unless it belongs to root, to
+	// this user, to the caller of sudo or to the agent's service. Any user can listen on a free port.
+	// It works on Linux.
+	CheckOwner bool
 	// TLS, if set, is used for connections over TCP.
 	TLS *tls.Config
 	// Timeout limits dialing, TLS, handshake and auth together, and each call. Calls that involve
@@ -104,7 +108,7 @@ func Dial(ctx context.Context, opts Options) (*Client, error) {
 		}
 	}
 	c := newClient(nc, opts.Addr, opts.Timeout)
-	if err := c.login(ctx, opts.AuthKey); err != nil {
+	if err := c.login(ctx, opts); err != nil {
 		_ = c.Close()
 		return nil, err
 	}
@@ -121,12 +125,15 @@ func newClient(nc net.Conn, addr string, timeout time.Duration) *Client {
 	return c
 }
 
-func (c *Client) login(ctx context.Context, key string) error {
+func (c *Client) login(ctx context.Context, opts Options) error {
 	err := c.do(ctx, request{command: "handshake", body: encode(handshakeRequest{Version: protocolVersion})})
-	if err != nil || key == "" {
+	if err == nil && opts.CheckOwner {
+		err = checkOwner(c.net)
+	}
+	if err != nil || opts.AuthKey == "" {
 		return err
 	}
-	return c.do(ctx, request{command: "auth", body: encode(authRequest{AuthKey: key})})
+	return c.do(ctx, request{command: "auth", body: encode(authRequest{AuthKey: opts.AuthKey})})
 }
 
 // Members returns all members in the agent's order.

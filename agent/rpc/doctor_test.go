@@ -34,7 +34,7 @@ func TestDoctorFailsIfTheServerClosesDuringTheRun(t *testing.T) {
 		s := serve(t, slowListener{ln}, &fakeBackend{}, ServerConfig{Doctor: endlessDoctor{}})
 		c := newClient(ln.Dial("10.0.0.1:1"), "agent", hangTimeout)
 		defer c.Close()
-		if err := c.login(t.Context(), ""); err != nil {
+		if err := c.login(t.Context(), Options{}); err != nil {
 			t.Fatal(err)
 		}
 		err := c.Doctor(t.Context(), doctor.Options{}, func(doctor.Check) { _ = s.Close() })

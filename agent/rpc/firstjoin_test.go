@@ -42,7 +42,7 @@ func boot(t *testing.T, w *agenttest.World, i int) (*agent.Agent, *Client) {
 		_ = a.Shutdown()
 		w.Pass(time.Minute)
 	})
-	testutil.Require(t, c.login(t.Context(), ""))
+	testutil.Require(t, c.login(t.Context(), Options{}))
 	return a, c
 }
 

@@ -2,8 +2,13 @@ package rpc
 
 import (
 	"encoding/binary"
+	"fmt"
 	"net"
+	"os"
+	"strconv"
 	"syscall"
+
+	"serf/agent/internal/control"
 )
 
 // Parts of sock_diag(7).
@@ -80,4 +85,33 @@ func diagRequest(from, to *net.TCPAddr) []byte {
 	copy(request[28:44], destination)
 	binary.NativeEndian.PutUint64(request[48:], ^uint64(0)) // any cookie
 	return message
+}
+
+// stateDirectory belongs to the user of the installed service, also while that is stopped.
+const stateDirectory = "/var/lib/serf"
+
+// checkOwner returns an error if the server at the other end of nc cannot be the agent of this
+// host. The server must have accepted the connection, because only then its socket has an owner.
+func checkOwner(nc net.Conn) error {
+	switch s, found := findSocket(nc.RemoteAddr(), nc.LocalAddr()); {
+	case found && s.isClosed:
+		return ErrClosed
+	case found && !mayRunAgent(s.uid, stateDirectory):
+		return fmt.Errorf("%v belongs to another user (ID %d); if that is your agent, pass -rpc-addr=%[1]v", nc.RemoteAddr(), s.uid)
+	}
+	return nil
+}
+
+// mayRunAgent reports whether a process of uid may stand for the agent of this host. Without the
+// state directory, the agent may have any service account, but not the login of another person.
+func mayRunAgent(uid int, stateDirectory string) bool {
+	const loginMin, dynamicMin, dynamicMax = 1000, 61184, 65535 // the last range is for systemd and images
+	if control.IsOwner(uid) || strconv.Itoa(uid) == os.Getenv("SUDO_UID") {
+		return true
+	}
+	var info syscall.Stat_t
+	if syscall.Stat(stateDirectory, &info) == nil {
+		return uid == int(info.Uid)
+	}
+	return (0 < uid && uid < loginMin) || (dynamicMin <= uid && uid <= dynamicMax)
 }

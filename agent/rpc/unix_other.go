@@ -19,3 +19,5 @@ func processOf(*net.UnixConn) process { return process{} }
 func processOfTCP(net.Conn) process { return process{} }
 
 func revealsUsers(net.Addr) bool { return false }
+
+func checkOwner(net.Conn) error { return nil }
