@@ -22,6 +22,8 @@ type Flag struct {
 	Type  FlagType
 	Value string // placeholder for the value in help texts
 	Help  string
+	// Protects is set if the agent is less safe without the flag: see Config.CheckProtections.
+	Protects bool
 }
 
 // Flags returns the flags of all keys that have one.
@@ -29,7 +31,7 @@ func Flags() []Flag {
 	flags := make([]Flag, 0, len(keys))
 	for _, k := range keys {
 		if k.flag != "" {
-			flags = append(flags, Flag{k.flag, k.flagType(), k.value, k.help})
+			flags = append(flags, Flag{k.flag, k.flagType(), k.value, k.help, k.protects})
 		}
 	}
 	return flags

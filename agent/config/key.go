@@ -17,6 +17,9 @@ type key struct {
 	reloadable bool // a reload applies the key
 	zero       bool // a duration of 0 is a value; for other keys it means "not set"
 
+	// protects is set if the agent is less safe without the key: see CheckProtections.
+	protects bool
+
 	secret   bool   // must not be printed; see Secrets
 	env      string // environment variable for the secret, used if no other source has it
 	oldEnv   string // former name of env; other programs use it too, so it must contain a key

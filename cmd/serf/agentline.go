@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"serf/agent/config"
 )
 
 // agentLine is what the flag parser has ignored in the arguments of "serf agent". HashiCorp Serf
@@ -18,6 +20,8 @@ type agentLine struct {
 	warnings []string // each in the form "problem; remedy"
 	// These flags apply wherever they stand, because a check must never start an agent.
 	validate, printConfig bool
+	// lost names the skipped flags that protect the agent. They count as given, but empty.
+	lost []string
 
 	flags []cli.Flag
 }
@@ -80,6 +84,9 @@ func (l *agentLine) noteSkipped(arg string) string {
 	f, name, value, _ := l.cutFlag(typedDashes.Replace(arg))
 	if f == nil {
 		return ""
+	}
+	if slices.ContainsFunc(config.Flags(), func(f config.Flag) bool { return f.Protects && f.Name == name }) {
+		l.lost = append(l.lost, name)
 	}
 	on, err := strconv.ParseBool(value)
 	if on || err != nil {

@@ -13,10 +13,12 @@ import (
 	"serf/transport/envelope"
 )
 
-// fillSecrets is config.Secrets.Fill with hints for a key in the wrong form.
+// fillSecrets is config.Secrets.Fill and CheckProtections, with hints for a key in the wrong form.
 func (s *configSource) fillSecrets(c *config.Config) (warnings []string, err error) {
 	const oldVariable = "SERF_ENCRYPT_KEY"
-	warnings, err = s.secrets.Fill(c)
+	if warnings, err = s.secrets.Fill(c); err == nil {
+		err = c.CheckProtections(s.flags, s.environ)
+	}
 	for i, w := range warnings {
 		// The agent starts without encryption, because the variable may belong to another program.
 		if strings.HasSuffix(w, oldVariable+" because it contains no encryption key") {
