@@ -147,9 +147,12 @@ func FilterTypes(types ...EventType) Filter { return eventbus.FilterTypes(types.
 func ParseFilter(text string) (Filter, error) { return eventbus.ParseFilter(text) }
 
 // NewKeyring returns a keyring with primary, which encrypts messages, followed by the other keys.
-// Keys have 16, 24 or 32 bytes: decode those of "serf keygen" from base64 first. Without any key,
-// as from an unset variable, the keyring is empty and messages are not encrypted.
+// Keys have 16, 24 or 32 bytes: decode those of "serf keygen" from base64 first. An empty key, as
+// from an unset variable, is an error. To run without encryption, leave [Config.Keyring] nil.
 func NewKeyring(keys [][]byte, primary []byte) (*Keyring, error) {
+	if len(primary) == 0 {
+		return nil, envelope.ErrKeySize
+	}
 	return envelope.NewKeyring(keys, primary)
 }
 
