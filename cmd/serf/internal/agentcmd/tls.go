@@ -27,7 +27,8 @@ func (a *agentProcess) serverTLS(component string, files rpc.TLSFiles) (*tls.Con
 		pool, err := ca.current()
 		if err != nil {
 			a.log.PrintfLimited(component+" client CA", journal.Err, component,
-				"Failed to reload the client CA, using the old one: %v", err)
+				"Failed to reload the client CA, rejecting new clients: %v", err)
+			pool = x509.NewCertPool()
 		}
 		current := settings.Clone()
 		current.ClientCAs = pool
@@ -52,14 +53,14 @@ type clientCA struct {
 	state os.FileInfo // of the file from which pool was read
 }
 
-// current returns the latest valid certificates, even with an error. After an error, the next call
-// tries again: a new owner or mode can make a file readable without changing its content.
+// current returns the certificates in the file. After an error, the next call tries again: a new
+// owner or mode can make a file readable without changing its content.
 func (c *clientCA) current() (*x509.CertPool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	state, err := os.Stat(c.path)
 	if err != nil {
-		return c.pool, err
+		return nil, err
 	}
 	isSameVersion := state.ModTime().Equal(c.state.ModTime()) && state.Size() == c.state.Size()
 	if os.SameFile(state, c.state) && isSameVersion {
@@ -68,7 +69,7 @@ func (c *clientCA) current() (*x509.CertPool, error) {
 	// Unlike Server, Client reads the CA even while the certificate and its key are being replaced.
 	loaded, err := rpc.TLSFiles{CA: c.path}.Client("")
 	if err != nil {
-		return c.pool, err
+		return nil, err
 	}
 	c.pool, c.state = loaded.RootCAs, state
 	return c.pool, nil
