@@ -151,6 +151,11 @@ func (s *Server) queryParams(r *http.Request) (p agent.QueryParams, err error) {
 	if p.Tags, err = parseTags(query["tag"]); err != nil {
 		return p, err
 	}
+	for key, expression := range p.Tags {
+		if expression == "" { // it would select all members
+			return p, badRequest("the filter for the tag %q has no value: to select members without this tag, write ^$", key)
+		}
+	}
 	if p.Ack, err = isTrue(r, "ack"); err != nil {
 		return p, err
 	}
