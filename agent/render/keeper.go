@@ -47,7 +47,7 @@ func newKeeper(o Options, t timing, r *renderer, first reading) *keeper {
 	return &keeper{
 		renderer: r, options: o, timing: t, reading: first, isOutdated: true,
 		checker: newChecker(r.checks, t), reloader: newReloader(o, t),
-		output:    output{path: o.Out, timing: t, umask: umask()},
+		output:    output{path: o.Out, timing: t},
 		publisher: newPublisher(cmp.Or(path, o.Out), t), executor: newExecutor(), trial: newExecutor(),
 		readings: make(chan reading, 1), edits: make(chan edit),
 	}
@@ -273,9 +273,6 @@ func (k *keeper) write(now time.Time) {
 		}
 		if k.output.wasWritten {
 			k.log.printf(levelInfo, "wrote %s (%s)", k.options.Out, k.page.summary())
-		}
-		if k.output.exposure != nil {
-			k.log.printf(levelWarn, "%v", k.output.exposure)
 		}
 		k.isUnsaved = true // tags may have changed
 		k.reloader.request()

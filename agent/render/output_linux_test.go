@@ -3,7 +3,6 @@ package render
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -41,10 +40,8 @@ func TestOnlyNewFilesGetTheDefaultMode(t *testing.T) {
 	}
 }
 
-func TestNewFileWithEnvRespectsTheUmask(t *testing.T) {
-	defer func(old func() os.FileMode) { umask = old }(umask)
-	umask = func() os.FileMode { return 0o027 }
-	for template, want := range map[string]os.FileMode{nodes: 0o644, nodes + `{{if false}}{{env "SECRET"}}{{end}}`: 0o640} {
+func TestNewFileWithEnvIsPrivate(t *testing.T) {
+	for template, want := range map[string]os.FileMode{nodes: 0o644, nodes + `{{env "DOMAIN"}}`: 0o644, nodes + `{{if false}}{{env "SECRET"}}{{end}}`: 0o600} {
 		s := newSite(t)
 		testutil.WriteFile(t, s.options.Template, template)
 		stop := s.start()
@@ -56,46 +53,27 @@ func TestNewFileWithEnvRespectsTheUmask(t *testing.T) {
 	}
 }
 
-func TestLostPrivacyOfTheFileIsReported(t *testing.T) {
-	for name, tt := range map[string]struct {
-		prepare func(t *testing.T, path string)
-		cause   string
-	}{
-		"own file": {func(*testing.T, string) {}, ""},
-		"removed":  {func(t *testing.T, path string) { testutil.Require(t, os.Remove(path)) }, "it was removed"},
-		"other owner": {func(t *testing.T, path string) {
+func TestPrivateFileStaysPrivate(t *testing.T) {
+	for name, prepare := range map[string]func(t *testing.T, path string){
+		"removed": func(t *testing.T, path string) { testutil.Require(t, os.Remove(path)) },
+		"other owner": func(t *testing.T, path string) {
 			testutil.NeedFeature(t, "the right to change owners", os.Chown(path, 12, 34))
-		}, "this user could neither write it nor keep its owner"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path, log := filepath.Join(t.TempDir(), "my out"), new(strings.Builder)
-			k := &keeper{renderer: &renderer{log: &reporter{w: log}, state: new(state)}, options: Options{Out: path}, output: output{path: path}}
-			k.reloader = newReloader(k.options, k.timing)
+			o := &output{path: filepath.Join(t.TempDir(), "out")}
 			write := func(text string) {
-				k.page = &page{text: []byte(text)}
-				testutil.Unprivileged(t, func() { k.write(time.Now()) })
-				wantFile(t, path, text)
+				testutil.Unprivileged(t, func() { o.update(time.Now(), &page{text: []byte(text)}) })
+				wantFile(t, o.path, text)
 			}
 			write("new")
-			testutil.Require(t, os.Chmod(path, 0o600))
+			testutil.Require(t, os.Chmod(o.path, 0o600))
 			write("private")
-			tt.prepare(t, path)
+			prepare(t, o.path)
 			write("secret")
-			if tt.cause != "" {
-				warning := path + " now has the mode 0644 instead of 0600, because " + tt.cause + ";"
-				testutil.Want(t, "warnings in "+log.String(), strings.Count(log.String(), "[WARN] render: "+warning), 1)
-				_, remedy, _ := strings.Cut(log.String(), "if it contains secrets, run ")
-				command, _, _ := strings.Cut(remedy, ", ")
-				testutil.Require(t, shellCommand(command).Run())
-			}
-			log.Reset()
-			write("next secret")
-			info, err := os.Stat(path)
+			info, err := os.Stat(o.path)
 			testutil.Require(t, err)
 			testutil.Want(t, "mode", info.Mode(), 0o600)
-			testutil.Require(t, os.Chmod(path, 0o644)) // the operator's decision
-			write("public")
-			testutil.Want(t, "further warnings", strings.Count(log.String(), "[WARN]"), 0)
 		})
 	}
 }

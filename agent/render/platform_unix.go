@@ -4,23 +4,13 @@ package render
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"syscall"
 )
 
 func shellCommand(command string) *exec.Cmd { return exec.Command("/bin/sh", "-c", command) }
-
-// umask returns the umask of the process, which can only be read by setting it. So the first call
-// must come before the command starts other processes.
-var umask = sync.OnceValue(func() fs.FileMode {
-	mask := syscall.Umask(0o077)
-	syscall.Umask(mask)
-	return fs.FileMode(mask)
-})
 
 // tryLock locks f until it is closed. It returns false only if f is locked already.
 func tryLock(f *os.File) bool {

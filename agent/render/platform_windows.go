@@ -2,7 +2,6 @@ package render
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"os/exec"
 	"syscall"
@@ -16,9 +15,6 @@ func shellCommand(command string) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd /S /C "` + command + `"`}
 	return cmd
 }
-
-// umask returns 0, because a new file gets the rights of its directory.
-func umask() fs.FileMode { return 0 }
 
 // tryLock locks f until it is closed. It returns false only if f is locked already.
 func tryLock(f *os.File) bool {

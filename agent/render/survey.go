@@ -3,10 +3,13 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"text/template"
 	"text/template/parse"
+
+	"serf/agent/internal/addrlist"
 )
 
 // survey is what the text of a template shows, also about the branches that a trial does not take.
@@ -21,6 +24,8 @@ type survey struct {
 	hasNoBreakSpaces bool
 	// testedVariables has the environment variables that it tests with or, if or with.
 	testedVariables map[string]bool
+	// doubtfulUses counts the uses of env, except those of a named variable that is plainly no secret.
+	doubtfulUses int
 }
 
 // surveyOf also returns the first unknown field or service.
@@ -58,6 +63,9 @@ func (s *survey) note(n parse.Node) {
 	switch n := n.(type) {
 	case *parse.IdentifierNode:
 		s.functions[n.Ident] = true
+		if n.Ident == "env" {
+			s.doubtfulUses++
+		}
 	case *parse.TextNode:
 		s.hasNoBreakSpaces = s.hasNoBreakSpaces || hasSpacingOf(string(n.Text), noBreakSpace)
 	case *parse.IfNode:
@@ -65,6 +73,9 @@ func (s *survey) note(n parse.Node) {
 	case *parse.WithNode:
 		s.noteTest(n.Pipe)
 	case *parse.CommandNode:
+		if name, isConstant := variableOf(n); isConstant && addrlist.IsPlainSetting(name, os.Getenv(name)) {
+			s.doubtfulUses--
+		}
 		if q, isConstant, _ := queryOf(n); isConstant {
 			s.services[q.name] = true
 		} else if isFunction(n.Args[0], "service") {
@@ -79,12 +90,22 @@ func (s *survey) note(n parse.Node) {
 // noteTest records the variable of a condition that is a plain call of "env".
 func (s *survey) noteTest(condition parse.Node) {
 	pipe, isPipe := condition.(*parse.PipeNode)
-	if !isPipe || len(pipe.Cmds) != 1 || len(pipe.Cmds[0].Args) != 2 || !isFunction(pipe.Cmds[0].Args[0], "env") {
+	if !isPipe || len(pipe.Cmds) != 1 {
 		return
 	}
-	if name, isConstant := pipe.Cmds[0].Args[1].(*parse.StringNode); isConstant {
-		s.testedVariables[name.Text] = true
+	if name, isConstant := variableOf(pipe.Cmds[0]); isConstant {
+		s.testedVariables[name] = true
 	}
+}
+
+// variableOf returns the name in a call of "env" with a constant.
+func variableOf(call *parse.CommandNode) (name string, isConstant bool) {
+	if len(call.Args) == 2 && isFunction(call.Args[0], "env") {
+		if text, isText := call.Args[1].(*parse.StringNode); isText {
+			return text.Text, true
+		}
+	}
+	return "", false
 }
 
 // expectsEmptyList reports whether branch has an {{else}} that its author may also expect in an

@@ -30,6 +30,9 @@ func RedactExceptPaths(addr string) string {
 	return Redact(addr)
 }
 
+// IsPlainSetting reports whether neither the name nor the value of a setting suggests a secret.
+func IsPlainSetting(name, value string) bool { return hasNoSecret(name + "=" + value) }
+
 // hasNoSecret reports whether arguments consist of the paths of secrets and of plain words. A
 // secret need not have a telling name, as in "postgres://user:X@db", so all else counts as one.
 func hasNoSecret(arguments string) bool {
