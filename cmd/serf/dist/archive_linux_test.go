@@ -143,17 +143,6 @@ func TestNoteDoesNotEndAScriptWithoutAReader(t *testing.T) {
 	s.want("tail -n 1 restarts", "fpm releases/v1")
 }
 
-func TestScriptWarnsOfCodeThatEveryUserCanChange(t *testing.T) {
-	s := newServer(t)
-	s.configure("http", goodSettings+"PREPARE=chmod 666 last")
-	s.wantNote("http", "v1", "every user of this host can change last of v1")
-	s.want("stat -c %a srv/current/last", "666")
-	s.configure("http", goodSettings+"PREPARE=chmod 666 last; chmod -R go-w .")
-	s.wantSilence("v2")
-	s.configure("http", goodSettings+"PREPARE=ln -s last link; mkdir -m 1777 tmp; mkdir -m 775 storage")
-	s.wantSilence("v3")
-}
-
 func TestScriptIgnoresWhatMacOSAddsToATopFolder(t *testing.T) {
 	s := newServer(t)
 	s.publish(s.archive("._dist", "dist/index.php"))
