@@ -56,6 +56,13 @@ func (k *keyRun) rotate(key string) error {
 	if _, err := k.do(keyInstall, key); err != nil {
 		return err
 	}
+	// Once all members use the key, a refusal would only keep the old keys valid.
+	isInUse := first.PrimaryKeys[key] > 0 && len(first.PrimaryKeys) == 1
+	if len(k.notStored) > 0 && !k.force && !isInUse && !k.program.getsKeyFromPlatform() {
+		k.program.hint("give them a keyring_file; or run serf keys -use, replace their configured key, and run this command again")
+		return rotationFailure("these members would return to the old key at their next start: %s",
+			strings.Join(withNames(nil, k.notStored...), ", "))
+	}
 	if _, _, err := k.otherKeys(key); err != nil {
 		return err
 	}
@@ -78,6 +85,12 @@ func (k *keyRun) rotate(key string) error {
 	}
 	k.rotating = false
 	return k.reportRotation(removed)
+}
+
+// getsKeyFromPlatform reports whether this command runs in the container of an agent whose key is a
+// secret of the platform. No agent can write that secret, so the operator replaces it afterwards.
+func (p *program) getsKeyFromPlatform() bool {
+	return p.getenv("SERF_AGENT_ENCRYPT_KEY_FILE") != "" || p.getenv("SERF_AGENT_ENCRYPT_KEY") != ""
 }
 
 // removeOtherKeys removes all keys except key, and returns their number.

@@ -67,10 +67,10 @@ func TestKeyChangesWarnInAPipe(t *testing.T) {
 func TestKeyWarningsComeBeforeTheLastLine(t *testing.T) {
 	result := agent.KeyResult{NumNodes: 2, Left: []string{"a"}, NotStored: []string{"b"}}
 	addr := serveBackend(t, &keyResults{result: result}, withView(agent.ViewJoined))
-	for action, last := range map[string]string{"-rotate=": "All members", "-use=": "Successfully", "-remove=": "Successfully"} {
+	for action, last := range map[string]string{"-rotate=": "The members", "-use=": "Successfully", "-remove=": "Successfully"} {
 		var out strings.Builder
 		p := &program{stdout: &out, stderr: &out, shortWaits: testTimeout, getenv: func(string) string { return "" }}
-		p.run(t.Context(), []string{"keys", "-rpc-addr=" + addr, action + keyForAll})
+		p.run(t.Context(), []string{"keys", "-force", "-rpc-addr=" + addr, action + keyForAll})
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 		if !strings.HasPrefix(lines[len(lines)-1], "==> "+last) || strings.Count(out.String(), "warning: ") != 2 {
 			t.Errorf("%s printed\n%s", action, &out)
