@@ -1,15 +1,18 @@
 package config
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"serf/agent"
 	"serf/agent/file"
+	"serf/agent/internal/keystore"
 	"serf/transport/envelope"
 )
 
@@ -17,8 +20,9 @@ import (
 // Without encryption there are none. create reports that there is no keyring file yet, and that
 // CreateKeyring must create it.
 //
-// LoadKeys also rejects settings that cannot be combined. Its errors have the texts of HashiCorp
-// Serf.
+// LoadKeys also rejects settings that cannot be combined, with the texts of HashiCorp Serf, and a
+// configured key that the agent has never had. That key may replace a leaked one, so it must not be
+// ignored. It may also be a mistake, so it must not destroy the keyring.
 func (c Config) LoadKeys(key []byte) (keys [][]byte, create bool, err error) {
 	switch {
 	case c.TagsFile != "" && len(c.Tags) > 0:
@@ -38,7 +42,21 @@ func (c Config) LoadKeys(key []byte) (keys [][]byte, create bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
+	isKey := func(stored []byte) bool { return bytes.Equal(stored, key) }
+	if key != nil && !slices.ContainsFunc(ring.Keys(), isKey) && keystore.IsNew(c.KeyringFile, key) {
+		return nil, false, fmt.Errorf("the configured encryption key has changed, but is not in %s; "+
+			"to use it, delete that file; otherwise restore the previous key", c.KeyringFile)
+	}
 	return ring.Keys(), false, nil
+}
+
+// NoteKey records that the agent starts with key in its configuration. LoadKeys then notices a
+// change of that key.
+func (c Config) NoteKey(key []byte) error {
+	if key == nil || c.KeyringFile == "" {
+		return nil
+	}
+	return keystore.NoteConfigured(c.KeyringFile, key)
 }
 
 // exists reports whether path exists, even if it cannot be examined.

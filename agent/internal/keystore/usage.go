@@ -105,6 +105,28 @@ func readKeyUsage(path string) (map[string]uint64, error) {
 	return counts, nil
 }
 
+// configuredMark is an entry of the file. It shows that the file also has the configured keys.
+const configuredMark = "configured"
+
+// IsNew reports whether the agent of a keyring file has certainly neither encrypted with key nor
+// been started with it.
+func IsNew(keyringFile string, key []byte) bool {
+	counts, _ := readKeyUsage(keyringFile + keyUsageSuffix)
+	_, isComplete := counts[configuredMark]
+	_, isKnown := counts[fingerprint(key)]
+	return isComplete && !isKnown
+}
+
+// NoteConfigured records for IsNew that the agent starts with key. No Store may be open.
+func NoteConfigured(keyringFile string, key []byte) error {
+	counts := map[string]uint64{configuredMark: 0, fingerprint(key): 0}
+	stored, err := readKeyUsage(keyringFile + keyUsageSuffix)
+	if maps.Copy(counts, stored); err != nil || len(counts) == len(stored) {
+		return err
+	}
+	return file.Replace(keyringFile+keyUsageSuffix, (&keyUsage{counts: counts}).encode())
+}
+
 // fingerprint identifies a key without revealing it.
 func fingerprint(key []byte) string {
 	sum := sha256.Sum256(append([]byte("serf seal count\x00"), key...))

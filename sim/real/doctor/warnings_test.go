@@ -29,6 +29,7 @@ const signer = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5
 func TestWarningsOfTheStart(t *testing.T) {
 	scenarios := map[string]func(w *world){
 		"certificate":  renewCertificate,
+		"changed-key":  changedKey,
 		"secrets":      hideSecrets,
 		"other-user":   otherUser,
 		"single-start": singleStart,
@@ -220,6 +221,27 @@ func singleStart(w *world) {
 	run(fmt.Sprintf(`echo %s >key; conf '"keyring_file": "keyring", %q: "key"'`, key2, setting))
 	for range 2 {
 		w.restart([]agent{a})
+		w.cured(a, "-quick")
+	}
+}
+
+// changedKey replaces the key file beside a keyring file, first on purpose and then by mistake.
+func changedKey(w *world) {
+	w.start(1, w.keyFlag(key2))
+	a := w.Add(process.Ours, "-encrypt-file=key", "-keyring-file=keyring")
+	run := w.inDirectory(a)
+	run("echo " + key1 + " >key")
+	a.Launch(w)
+	w.must(a.AwaitReady(w.Context()))
+	for _, c := range []struct{ change, step, remedy string }{
+		{"echo " + key2 + " >key", "to use it, delete that file", "rm keyring"},
+		{"serf keygen >key", "otherwise restore the previous key", "echo " + key2 + " >key"},
+	} {
+		a.Kill()
+		run(c.change)
+		w.part(w.configProblems(a), c.step)
+		run(c.remedy)
+		w.Join(a)
 		w.cured(a, "-quick")
 	}
 }
