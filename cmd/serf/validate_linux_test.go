@@ -15,7 +15,7 @@ func TestValidateNamesFilesWithoutPermission(t *testing.T) {
 	testutil.Require(t, err)
 	path := func(name string) string { return filepath.Join(dir, name) }
 	for name, mode := range map[string]os.FileMode{"snapshot": 0o400, "secret": 0, "keys.json": 0o400} {
-		testutil.WriteFile(t, path(name), `["MDEyMzQ1Njc4OWFiY2RlZg=="]`)
+		testutil.WriteFile(t, path(name), map[string]string{"keys.json": `["MDEyMzQ1Njc4OWFiY2RlZg=="]`}[name])
 		if err := os.Chmod(path(name), mode); err != nil {
 			t.Fatal(err)
 		}
