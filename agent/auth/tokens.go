@@ -88,7 +88,7 @@ func (t *Tokens) reload(now time.Time) {
 	}
 	t.checked = now
 	info, err := os.Stat(t.path)
-	if err == nil && t.info != nil && os.SameFile(info, t.info) && info.Size() == t.info.Size() && info.ModTime().Equal(t.info.ModTime()) {
+	if file.Unchanged(t.info, info) {
 		return
 	}
 	t.info, t.entries = info, nil

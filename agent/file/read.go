@@ -3,6 +3,7 @@ package file
 import (
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 )
 
@@ -15,6 +16,16 @@ func Read(path string, bytesMax int) ([]byte, error) {
 	}
 	defer f.Close()
 	return ReadAll(f, path, bytesMax)
+}
+
+// Unchanged reports whether a file need not be read again. before is from the time of the last
+// read. Either can be nil. A pipe never changes: its writer has gone, so a second read would find
+// nothing, or wait forever.
+func Unchanged(before, now fs.FileInfo) bool {
+	if before == nil || now == nil || !os.SameFile(before, now) {
+		return false
+	}
+	return now.Mode().Type() == fs.ModeNamedPipe || (before.Size() == now.Size() && before.ModTime().Equal(now.ModTime()))
 }
 
 // ReadAll returns everything that r contains. It fails if that is more than bytesMax bytes. The

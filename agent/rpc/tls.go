@@ -103,7 +103,7 @@ type reloadingCert struct {
 func (r *reloadingCert) current() *tls.Certificate {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if state := r.states(); unchanged(state[0], r.state[0]) && unchanged(state[1], r.state[1]) {
+	if state := r.states(); file.Unchanged(r.state[0], state[0]) && file.Unchanged(r.state[1], state[1]) {
 		return r.pair
 	}
 	if err := r.load(); err != nil && r.failed != nil {
@@ -141,11 +141,6 @@ func (r *reloadingCert) states() (s [2]os.FileInfo) {
 		s[i], _ = os.Stat(path)
 	}
 	return s
-}
-
-// unchanged reports whether a and b are the same file with the same content.
-func unchanged(a, b os.FileInfo) bool {
-	return a != nil && b != nil && os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
 }
 
 // startTLS performs the TLS handshake with the agent at address. It closes nc on an error.
