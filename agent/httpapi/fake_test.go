@@ -72,18 +72,18 @@ func (f *fakeAgent) View() *membership.View {
 	return f.view
 }
 
-func (f *fakeAgent) Name() string                           { return f.View().Local.Name }
-func (f *fakeAgent) Keyring() *envelope.Keyring             { return nil }
-func (f *fakeAgent) Encryption() agent.Encryption           { return agent.Encryption{Cipher: "none"} }
-func (f *fakeAgent) EachTrouble(yield func(string, uint64)) { yield("packets_bad", 0) }
-func (f *fakeAgent) Done() <-chan struct{}                  { return nil }
+func (f *fakeAgent) Name() string                                { return f.View().Local.Name }
+func (f *fakeAgent) Keyring() *envelope.Keyring                  { return nil }
+func (f *fakeAgent) Encryption() agent.Encryption                { return agent.Encryption{Cipher: "none"} }
+func (f *fakeAgent) EachErrorCounter(yield func(string, uint64)) { yield("packets_bad", 0) }
+func (f *fakeAgent) Done() <-chan struct{}                       { return nil }
 
-func (f *fakeAgent) Responds(ctx context.Context) error {
-	_, err := f.Figures(ctx)
+func (f *fakeAgent) CheckHealth(ctx context.Context) error {
+	_, err := f.Metrics(ctx)
 	return err
 }
 
-func (f *fakeAgent) Figures(ctx context.Context) (agent.Metrics, error) {
+func (f *fakeAgent) Metrics(ctx context.Context) (agent.Metrics, error) {
 	if f.hung {
 		<-ctx.Done()
 		return agent.Metrics{}, ctx.Err()

@@ -35,12 +35,9 @@ type Agent interface {
 	View() *membership.View
 	Keyring() *envelope.Keyring
 	Encryption() agent.Encryption
-	// EachTrouble is agent.Agent.EachErrorCounter.
-	EachTrouble(yield func(name string, n uint64))
-	// Figures is agent.Agent.Metrics.
-	Figures(ctx context.Context) (agent.Metrics, error)
-	// Responds is agent.Agent.CheckHealth.
-	Responds(ctx context.Context) error
+	EachErrorCounter(yield func(name string, n uint64))
+	Metrics(ctx context.Context) (agent.Metrics, error)
+	CheckHealth(ctx context.Context) error
 	Done() <-chan struct{}
 }
 

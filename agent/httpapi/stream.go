@@ -215,7 +215,7 @@ func (s *Server) status(r *http.Request) []byte {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
-	if values, err := s.cfg.Agent.Figures(ctx); err == nil {
+	if values, err := s.cfg.Agent.Metrics(ctx); err == nil {
 		counts["suspected"] = values.Cluster.Swim.Suspect
 		v["health"] = values.Cluster.Swim.Health
 		v["user_events"], v["queries"] = total(values.Events), total(values.Queries)
@@ -226,7 +226,7 @@ func (s *Server) status(r *http.Request) []byte {
 			}
 		}
 		values.Cluster.ErrorCounters(add)
-		s.cfg.Agent.EachTrouble(add)
+		s.cfg.Agent.EachErrorCounter(add)
 		if s.cfg.EachErrorCounter != nil {
 			s.cfg.EachErrorCounter(func(name string, n uint64) {
 				// With the other counters, the page would list failed runs twice, and the mistakes

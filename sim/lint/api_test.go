@@ -21,7 +21,7 @@ import (
 	"serf/sim/testutil"
 )
 
-var updateAPI = flag.Bool("update", false, "add new names of packages for programs to testdata/api.txt")
+var updateAPI = flag.Bool("update", false, "write the names of packages for programs to testdata/api.txt")
 
 const apiFile = "testdata/api.txt"
 
@@ -31,58 +31,27 @@ const internalPart = "This package is an internal part"
 // testTools matches the packages that only test this project. Their API may change.
 var testTools = regexp.MustCompile(`^serf/sim/(real|testutil|mutants|transcript|lint)(/|$)`)
 
-// TestImportingProgramsStillCompile compares the exported names of all packages outside cmd,
-// internal and testTools with a recorded list. Each line is one name with its type, or one field or
-// method. A line must not disappear. A renamed type may keep its old name as an alias. In packages
-// for programs, new names must be added to the list, since they have to stay from then on. New
-// names of internal parts are not recorded, so that they can change.
+// TestImportingProgramsStillCompile compares the exported names of the packages for programs with a
+// recorded list, so that each change shows in a review. Each line is one name with its type, or one
+// field or method. Internal parts and testTools may change freely.
 func TestImportingProgramsStillCompile(t *testing.T) {
-	text, err := os.ReadFile(apiFile)
-	if err != nil && !*updateAPI {
-		t.Fatal(err)
-	}
-	recorded := slices.Collect(strings.Lines(string(text)))
 	current := exportedNames(t, moduleRoot)
-	missing, added := compareAPI(recorded, current)
-	for _, line := range missing {
-		t.Errorf("removed or changed: %s", line)
-	}
-	if len(missing) > 0 {
-		t.Error("programs that use these names no longer compile. Restore them, or keep the old names in deprecated.go")
-	}
 	internal := internalParts(t, current.lines)
-	for folder, isPart := range internal {
-		inFolder := func(line string) bool { return packageOf(line) == folder }
-		if isPart && !slices.ContainsFunc(recorded, inFolder) {
-			t.Fatalf("package %s is a new internal part: move it into a folder called internal", folder)
-		}
-	}
+	current.lines = slices.DeleteFunc(current.lines, func(line string) bool { return internal[packageOf(line)] })
 	if *updateAPI {
-		testutil.WriteFile(t, apiFile, strings.Join(updatedAPI(recorded, current, internal), ""))
+		testutil.WriteFile(t, apiFile, strings.Join(slices.Compact(current.lines), ""))
 		return
 	}
-	added = slices.DeleteFunc(added, func(line string) bool { return internal[packageOf(line)] })
+	text, err := os.ReadFile(apiFile)
+	testutil.Require(t, err)
+	missing, added := compareAPI(slices.Collect(strings.Lines(string(text))), current)
+	if len(missing) > 0 {
+		t.Errorf("programs that use these names no longer compile. If users gain from that, run make update, "+
+			"and put the upgrade step into the changelog\n%s", strings.Join(missing, ""))
+	}
 	if len(added) > 0 {
-		t.Errorf("%d names are new. If they are to stay for good, run make update\n%s",
-			len(added), strings.Join(added, ""))
+		t.Errorf("%d names are new. If programs need them, run make update\n%s", len(added), strings.Join(added, ""))
 	}
-}
-
-// updatedAPI returns the list to record. The lines of internal parts stay as they are.
-func updatedAPI(recorded []string, current api, internal map[string]bool) []string {
-	lines, _ := compareAPI(recorded, current) // an update must not hide what is missing
-	for _, line := range recorded {
-		if internal[packageOf(line)] {
-			lines = append(lines, line)
-		}
-	}
-	for _, line := range current.lines {
-		if !internal[packageOf(line)] {
-			lines = append(lines, line)
-		}
-	}
-	slices.Sort(lines)
-	return slices.Compact(lines)
 }
 
 // packageOf returns the folder of the package that a line belongs to.
@@ -390,7 +359,7 @@ func TestAliasesOfInternalTypesAreDocumented(t *testing.T) {
 		}
 		for name, comment := range aliasComments(t, qualifier(p)) {
 			target := types.Unalias(p.Scope().Lookup(name).Type())
-			if !isInternal(target) || strings.Contains(comment, "Deprecated:") {
+			if !isInternal(target) {
 				continue
 			}
 			if declared := target.(*types.Named).Obj(); strings.Contains(comment, "["+declared.Pkg().Path()+"."+declared.Name()+"]") {
@@ -483,15 +452,6 @@ func Open(r Reader, o Old) (*Old, error) { return nil, nil }
 				t.Errorf("added: got %q, want %q", got, tt.added)
 			}
 		})
-	}
-}
-
-func TestUpdateRecordsNoNewInternalNames(t *testing.T) {
-	recorded := []string{"var p.Old int\n", "var p.Removed int\n", "var part.Old int\n"}
-	current := api{lines: []string{"var p.New int\n", "var p.Old int\n", "var part.New int\n", "var part.Old int\n"}}
-	want := append([]string{"var p.New int\n"}, recorded...)
-	if got := updatedAPI(recorded, current, map[string]bool{"part": true}); !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

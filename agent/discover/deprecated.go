@@ -1,4 +1,0 @@
-package discover
-
-// Deprecated: use Agent.
-type Member = Agent
