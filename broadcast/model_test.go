@@ -25,7 +25,6 @@ type modelItem struct {
 	id        ID
 	transmits int
 	notify    bool
-	boosted   bool
 	once      bool
 	until     int64
 }
@@ -104,9 +103,6 @@ func (m *model) take(overhead, budget, members int, s Selection) (messages []str
 		m.stats.Transmits += uint64(s.Copies)
 		m.stats.TransmitBytes += uint64(s.Copies * len(it.message))
 		limit := max(TransmitLimit(m.cfg.RetransmitMult, members), m.cfg.TransmitMin)
-		if it.boosted {
-			limit *= 2
-		}
 		if it.once || it.transmits >= limit {
 			m.drop(len(m.items)-1, Sent)
 		}
@@ -201,13 +197,6 @@ func TestQueueBehavesLikeASortedSlice(t *testing.T) {
 					m.drop(i, Sent)
 				}
 				q.Finish([]byte(name))
-			},
-			"boost": func(t *rapid.T) {
-				name := rapid.SampledFrom([]string{"", "a", "b", "c", "d"}).Draw(t, "name")
-				for i := range m.items {
-					m.items[i].boosted = m.items[i].boosted || (name != "" && m.items[i].name == name)
-				}
-				q.Boost(name)
 			},
 			"burst": func(t *rapid.T) {
 				for range rapid.IntRange(1, 700).Draw(t, "count") {

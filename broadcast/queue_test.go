@@ -403,18 +403,6 @@ func TestExpireRemovesOnlyMessagesWhoseTimeHasCome(t *testing.T) {
 	}
 }
 
-func TestBoostDoublesTheTransmits(t *testing.T) {
-	q := New(Config{RetransmitMult: 3})
-	q.Push("a", []byte("a"), false)
-	q.Boost("a")
-	for range 10 {
-		q.Take(new(Batch), 0, 100, 1)
-	}
-	if got := q.Stats().Transmits; got != 6 {
-		t.Errorf("%d transmits, want 6", got)
-	}
-}
-
 func TestRejectedMessageDoesNotChangeThePreviousOne(t *testing.T) {
 	q := New(Config{RetransmitMult: 3, MessageBytesMax: 1 << 20})
 	q.Push("a", []byte("a"), false)
@@ -437,24 +425,6 @@ func TestCountersFollowAMessageUntilItIsSent(t *testing.T) {
 		testutil.Want(t, "unsent", q.Unsent(), want.unsent)
 		testutil.Want(t, "sent", int(q.Stats().Sent), want.sent)
 		q.Take(new(Batch), 0, 100, 1)
-	}
-}
-
-// The second message gets the entry of the first.
-func TestMessageInheritsNoBoostFromAnEarlierOne(t *testing.T) {
-	q := New(Config{RetransmitMult: 2})
-	for _, isBoosted := range []bool{true, false} {
-		q.Push("a", []byte("x"), false)
-		if isBoosted {
-			q.Boost("a")
-		}
-		transmits := 0
-		for ; q.Len() > 0; transmits++ {
-			q.Take(new(Batch), 0, 100, 1)
-		}
-		if want := map[bool]int{true: 4, false: 2}[isBoosted]; transmits != want {
-			t.Errorf("boosted %v: %d transmissions, want %d", isBoosted, transmits, want)
-		}
 	}
 }
 

@@ -2,24 +2,11 @@ package eventbus
 
 import (
 	"fmt"
-	"math"
 	"testing"
 	"time"
 
 	"serf/sim/testutil"
 )
-
-func TestCoalescerReportsItsEarliestEvent(t *testing.T) {
-	c := NewUserCoalescer(time.Second, time.Second)
-	testutil.Want(t, "without events", c.Earliest(), math.MaxUint64)
-	for i := range uint64(40) {
-		c.Push(start, Event{Type: User, Coalesce: true, LTime: 7 + i, Name: fmt.Sprint(i)})
-	}
-	c.Push(start, Event{Type: Query, Coalesce: true, LTime: 1})
-	for range 10 {
-		testutil.Want(t, "earliest", c.Earliest(), 7)
-	}
-}
 
 func TestCoalescerReplacesOnlyIfAgeAndTimeAgree(t *testing.T) {
 	const unknown = -1

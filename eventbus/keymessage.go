@@ -166,16 +166,10 @@ func DecodeKeyResponse(b []byte) (KeyResponse, error) {
 // characters of base64, with a header of one byte.
 const keyBytesMin = 25
 
-// TruncateKeyList returns the payload of the response to a QueryListKeys. keys are encoded in
-// base64, the primary key first. If the response with the fields of head and all keys exceeds limit
-// bytes, the payload has only the first keys that fit, and a message that reports this.
-// TruncateKeyList returns nil if not even one key fits.
-func TruncateKeyList(head ResponseMessage, keys []string, limit int) (payload []byte) {
-	return KeyResponse{Keys: keys}.TruncatedList(head, limit)
-}
-
-// TruncatedList is like TruncateKeyList for m.Keys, and includes the other fields of m. Absent
-// members never take the room of a key.
+// TruncatedList returns the payload of the response to a QueryListKeys. If the response with the
+// fields of head and all keys exceeds limit bytes, the payload has only the first keys that fit, and
+// a message that reports this. Absent members never take the room of a key. TruncatedList returns
+// nil if not even one key fits.
 func (m KeyResponse) TruncatedList(head ResponseMessage, limit int) (payload []byte) {
 	keys := m.Keys
 	m.Result = true

@@ -213,7 +213,7 @@ func TestKeyListTruncationVectors(t *testing.T) {
 			keys[i] = base64.StdEncoding.EncodeToString(key)
 		}
 		head := ResponseMessage{LTime: v.LTime, ID: v.ID, From: []byte(strings.Repeat("n", v.NodeNameLen))}
-		payload := TruncateKeyList(head, keys, v.Limit)
+		payload := KeyResponse{Keys: keys}.TruncatedList(head, v.Limit)
 		if string(v.Decoded) == `"no-response"` {
 			if payload != nil {
 				t.Errorf("%s: got %x, want no keys at all", v.Name, payload)

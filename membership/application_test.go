@@ -158,7 +158,7 @@ func TestStatesOfApplicationsAreExchanged(t *testing.T) {
 func TestApplicationStateIsAnUnknownFieldForOthers(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	state := &swim.State{User: w.hosts[0].encodeUserState(w.now)}
-	with := WithApplicationState(state, "n9", make([]byte, 100_000))
+	with := (&ApplicationState{From: "n9", State: make([]byte, 100_000)}).AddTo(state, new([]byte))
 	if HasApplicationState(state) || !HasApplicationState(with) {
 		t.Error("HasApplicationState is wrong for one of the two states")
 	}

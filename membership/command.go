@@ -35,9 +35,6 @@ func (c *Cluster) Join(now time.Time, token Token, targets []JoinTarget, ignoreO
 // is to be contacted.
 const SeedsMax = reconnect.SeedsMax
 
-// SetSeeds is ReplaceSeeds without literal addresses.
-func (c *Cluster) SetSeeds(now time.Time, seeds []JoinTarget) { c.ReplaceSeeds(now, nil, seeds) }
-
 // ReplaceSeeds replaces the addresses of Config.Seeds, for example after a change in DNS. Addresses
 // beyond SeedsMax are ignored. The slices are copied.
 //

@@ -116,7 +116,7 @@ func TestContactMergesWithPeersThatMayBelongToTheCluster(t *testing.T) {
 				})
 			}
 			if test.resolved {
-				h.SetSeeds(w.now, []JoinTarget{{Addr: newcomer.addr}})
+				h.ReplaceSeeds(w.now, nil, []JoinTarget{{Addr: newcomer.addr}})
 				h.drain()
 			}
 			w.waitFor(3*time.Minute, "the merge", func() bool { return slices.Contains(h.events, "member-join "+newcomer.name) })

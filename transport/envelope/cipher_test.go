@@ -100,9 +100,6 @@ func TestXChaChaStreamRoundTrip(t *testing.T) {
 		if err != nil || !bytes.Equal(got, message) {
 			t.Errorf("got %x and error %v, want %x", got, err, message)
 		}
-		if len(s.Nonce()) != NonceSeedBytes {
-			t.Errorf("got nonce %x, want %d bytes", s.Nonce(), NonceSeedBytes)
-		}
 		for n := range sealed {
 			s := NewScanner(Config{Label: cfg.Label}, ring, true)
 			if done, err := s.Feed(sealed[:n]); done || err != nil {

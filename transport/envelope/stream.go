@@ -49,7 +49,6 @@ type Scanner struct {
 	raw    int          // number of bytes after the values
 
 	message  []byte
-	nonce    []byte
 	tag      []byte
 	err      error
 	reported bool // err is sent to the peer
@@ -149,10 +148,6 @@ func (s *Scanner) Message() ([]byte, error) {
 	}
 	return s.message, s.err
 }
-
-// Nonce returns the nonce of the frame that Message has decrypted, or nil if the message was not
-// encrypted.
-func (s *Scanner) Nonce() []byte { return s.nonce }
 
 // Tag returns the authentication tag of the frame that Message has decrypted, for ReplayMemory. It
 // returns nil if the message was not encrypted.
@@ -299,7 +294,7 @@ func (s *Scanner) decrypt(frame []byte) ([]byte, error) {
 		err = ErrEmpty
 	}
 	if err == nil {
-		s.nonce, s.tag = append(s.nonce, payload[1:sealHeaderBytes(payload[0])]...), tag
+		s.tag = tag
 	}
 	return text, err
 }
