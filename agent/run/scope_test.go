@@ -51,42 +51,6 @@ func TestSignatureCoversTheService(t *testing.T) {
 	})
 }
 
-func TestOlderMemberTakesPartIfThatIsTheSame(t *testing.T) {
-	const others = "n1 unsupported: an older version: -drain and -wait-healthy would concern its other services too"
-	for _, c := range []struct {
-		services    int
-		drain, wait time.Duration
-		isDown      bool
-		want        string
-	}{
-		{1, time.Second, time.Minute, false, "n1 ok"},
-		{2, 0, 0, false, "n1 ok"},
-		{2, time.Second, 0, false, others},
-		{2, 0, time.Minute, false, others},
-		{1, 0, 0, true, "n1 unsupported: an older version: while http is down there, -service needs -node"},
-	} {
-		runtest.InSiteWith(t, 1, c.services, func(w *runtest.World) {
-			if c.isDown {
-				w.Hosts[1].Service.Install("v0/0s")
-				w.Pass(10 * time.Second)
-			}
-			run := w.Deploy("v1").AsVersion(wire.DrainVersion)
-			run.Service, run.Tags, run.Drain, run.WaitHealthy = "http", map[string]string{"port_http": ".+"}, c.drain, c.wait
-			run.Want(c.want)
-		})
-	}
-}
-
-func TestSetDrainCannotDrainOneService(t *testing.T) {
-	runtest.InSite(t, 1, func(w *runtest.World) {
-		w.Hosts[1].SetDrain(w.Hosts[1].Service.Drain)
-		c := w.DrainOnly("v1")
-		c.Service = "http"
-		c.Want("n1 unsupported: no check of http for -drain")
-		w.DrainOnly("v1").Want("n1 ok")
-	})
-}
-
 func TestUnsignedDrainNeedsTheRightOfTheClient(t *testing.T) {
 	runtest.InSite(t, 1, func(w *runtest.World) {
 		w.Hosts[1].Handlers["deploy"] = runlink.Match{Handlers: 1}
@@ -95,7 +59,7 @@ func TestUnsignedDrainNeedsTheRightOfTheClient(t *testing.T) {
 		c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
 			return c.Forward(runlink.WithDrainRight(ctx, false), member, body)
 		}
-		c.Want("n1 denied: -drain needs a signed handler, or the role operator on an upgraded agent")
+		c.Want("n1 denied: -drain needs a signed handler, or the role operator")
 	})
 }
 

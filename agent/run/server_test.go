@@ -66,7 +66,7 @@ func TestStopEndsQueryScriptWhoseHandlerWasReplaced(t *testing.T) {
 	}
 }
 
-func TestSetDrainLetsARunDrain(t *testing.T) {
+func TestSetServicesLetsARunDrain(t *testing.T) {
 	m := serveHandler(t, "query:a=true")
 	run := func(want string) {
 		c := m.command("a")
@@ -75,7 +75,7 @@ func TestSetDrainLetsARunDrain(t *testing.T) {
 	}
 	run("n0 unsupported: no checks for -drain")
 	var ended atomic.Int64
-	m.SetDrain(func(string) (func(), error) { return func() { ended.Add(1) }, nil })
+	m.SetServices(runtest.DrainFunc(func() (func(), error) { return func() { ended.Add(1) }, nil }))
 	run("n0 ok")
 	testutil.Want(t, "drains", ended.Load(), 1)
 	testutil.Want(t, "runs", m.Counts()[OK], 1)

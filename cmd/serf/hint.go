@@ -104,7 +104,7 @@ func rejectionRemedy(text string) string {
 	case "This agent speaks TLS only", "This agent requires TLS":
 		return "pass the CA certificate of the agent with -rpc-tls-ca or SERF_RPC_TLS_CA"
 	case "Unsupported command":
-		return "the agent is older than this command and does not support it"
+		return "the agent does not support this command; it may be HashiCorp Serf"
 	case "Invalid event filter":
 		return "valid filters for -event are member-join, member-leave, member-failed, member-update, " +
 			"member-reap, user, user:NAME, query and query:NAME, separated by commas without spaces"

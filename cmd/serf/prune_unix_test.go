@@ -93,7 +93,7 @@ func TestPruneFailsWithTheCause(t *testing.T) {
 		view         func() agent.RatedView
 		script, want string
 	}{
-		{nil, "echo n1", "Nothing was pruned: the agent is HashiCorp Serf or an older version;"},
+		{nil, "echo n1", "Nothing was pruned: the agent is HashiCorp Serf;"},
 		{rated(agent.ViewIsolated), "echo n1", "Nothing was pruned: isolated: "},
 		{rated(agent.ViewJoined), "echo n1; exit 2", "list-hosts has failed: exit status 2\n"},
 		{rated(agent.ViewJoined), "echo n1", "db\nError pruning stuck: timed out broadcasting node removal\n"},

@@ -34,8 +34,8 @@ const (
 	silenceTime    = time.Minute
 )
 
-// flagMayDrain is Origin.MayDrain in the flags of the query. It is not in the body,
-// because older agents relay that as their clients have written it.
+// flagMayDrain is Origin.MayDrain in the flags of the query. It is not in the body, which the agent
+// relays as its client has written it.
 const flagMayDrain uint32 = 1 << 3
 
 // Config configures Streams.

@@ -50,7 +50,7 @@ func TestEveryOutcome(t *testing.T) {
 		`denied       denied       key is not allowed`,
 		`no-handler   no-handler   no handler for sh`,
 		`busy         busy         running for \d+ s, signed by alice`,
-		`unsupported  unsupported  no reply: HashiCorp Serf or an older version`,
+		`unsupported  unsupported  no reply: HashiCorp Serf or an embedded member`,
 		`unreachable  unreachable  member is failed`,
 		`1 failed, 1 unhealthy, 1 unknown, 1 denied, 1 no-handler, 1 busy, 1 unsupported, 1 unreachable, 1 ok in \d+\.\d s`,
 		`hint: add -status=alive, or remove \S+ with serf force-leave -rpc-addr=\S+ \S+`,

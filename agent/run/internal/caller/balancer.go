@@ -8,12 +8,8 @@ import (
 	"serf/agent/run/internal/wire"
 )
 
-const (
-	// causeBytesMax limits the reply of a load balancer, which ends in a result.
-	causeBytesMax = 512
-	// OlderBalancer is the cause for a load balancer that replies like a server.
-	OlderBalancer = "it has an older agent; upgrade it, or delete its tag"
-)
+// causeBytesMax limits the reply of a load balancer, which ends in a result.
+const causeBytesMax = 512
 
 // AskBalancer asks a load balancer about the drain of a server. It returns why the load balancer
 // does not confirm, or "".
@@ -27,7 +23,7 @@ func (c *Caller) AskBalancer(ctx context.Context, name, service string, q wire.D
 	switch {
 	case r.Reply == nil && r.Last.Closed && !r.Last.Gone:
 		// HashiCorp Serf closes the stream, and so does an agent that has too many.
-		cause = "it closes the connection, as an older agent does; upgrade it, or delete its tag"
+		cause = "it closes the connection, as HashiCorp Serf does; replace its agent, or delete its tag"
 	case r.Reply == nil && wire.CauseOf(r.Last.Error).TargetNotKnown:
 		cause = silent("member has left or failed")
 	case r.Reply == nil:
@@ -35,7 +31,7 @@ func (c *Caller) AskBalancer(ctx context.Context, name, service string, q wire.D
 	case r.State == wire.Unreachable:
 		cause = silent(r.Detail)
 	case r.Drain == nil:
-		cause = OlderBalancer
+		cause = "unexpected reply"
 	default:
 		cause = r.Drain.Cause
 	}

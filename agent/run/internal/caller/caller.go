@@ -193,8 +193,6 @@ func (c *Caller) AskServer(ctx context.Context, q *wire.Request) (_ release.Repl
 		refused = release.Result{Outcome: release.Unreachable, Detail: r.Last.Error}
 	case r.Status != nil:
 		return release.Reply{Status: r.Status}, *r.Reply
-	case r.RejectsVersion():
-		refused.Detail = wire.DetailNoReleases
 	case r.IsRefusal():
 		refused = release.Result{Outcome: r.State, Detail: r.Detail}
 	default:

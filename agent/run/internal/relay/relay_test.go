@@ -48,7 +48,7 @@ func TestAgentRemembersTheLatestRelayedStarts(t *testing.T) {
 		isRecorded := func(m wire.Manifest) bool {
 			time.Sleep(time.Millisecond)
 			before := fmt.Sprint(w.Agents[0].RecentEvents())
-			w.Send("n0", &wire.Request{Version: wire.LatestVersion, Step: wire.StepStart, Member: "n0", Run: m})
+			w.Send("n0", &wire.Request{Version: wire.Version, Step: wire.StepStart, Member: "n0", Run: m})
 			synctest.Wait()
 			return fmt.Sprint(w.Agents[0].RecentEvents()) != before
 		}

@@ -103,15 +103,6 @@ func TestServerWithoutATurnGetsAnotherStart(t *testing.T) {
 func TestRejectedReleaseStartsNothing(t *testing.T) {
 	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
 		c := s.Release("v1")
-		c.Intercept = func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
-			if q.Member == "n1" {
-				return wire.Refusal(wire.Unsupported, "the member supports only versions 1 to 3 of serf run")
-			}
-			return pass(q)
-		}
-		c.Want(1, "n0 skipped", "n1 unsupported: an older version without serf release")
-
-		c = s.Release("v1")
 		c.SignErr = errors.New("wrong passphrase")
 		c.Want(1, "n0 skipped", "n1 skipped")
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"serf/agent/internal/runlink"
-	"serf/agent/run/internal/releasemember"
 	"serf/agent/run/internal/runtest"
 	"serf/agent/run/internal/wire"
 	"serf/eventbus"
@@ -73,10 +72,10 @@ func TestBalancerStopsReleasesButNoRollback(t *testing.T) {
 	})
 }
 
-func TestAbsentOrOlderBalancerIsNamed(t *testing.T) {
+func TestAbsentOrConfusedBalancerIsNamed(t *testing.T) {
 	for cause, fault := range map[string]func(*runtest.ReleaseSite){
 		"its agent does not reply": func(s *runtest.ReleaseSite) { s.Crash(2) },
-		releasemember.OlderBalancer: func(s *runtest.ReleaseSite) {
+		"unexpected reply": func(s *runtest.ReleaseSite) {
 			h := s.Hosts[2]
 			h.Network.Serve(func(ctx context.Context, r runlink.Request) []byte {
 				q, _ := wire.Decode[wire.Request](r.Body)

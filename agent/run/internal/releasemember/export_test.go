@@ -6,7 +6,6 @@ import (
 
 	"serf/agent/internal/runlink"
 	"serf/agent/internal/sshsig/sshsigtest"
-	"serf/agent/run/internal/caller"
 	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/wire"
 )
@@ -25,6 +24,5 @@ func NewRecord(signer sshsigtest.Key) (*wire.SignedRecord, ed25519.PrivateKey) {
 
 const (
 	DetailNoReleaseFile = detailNoReleaseFile
-	OlderBalancer       = caller.OlderBalancer
 	VerifyInterval      = verifyInterval
 )

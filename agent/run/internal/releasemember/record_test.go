@@ -22,7 +22,7 @@ func TestChangedRecordIsDenied(t *testing.T) {
 			}
 		}
 		commit := func(r *wire.SignedRecord) wire.Outcome {
-			return s.Send("n1", &wire.Request{Version: wire.ReleaseVersion, Step: wire.StepCommit, Member: "n1", Service: "http", Record: wire.Encode(r)}).State
+			return s.Send("n1", &wire.Request{Version: wire.Version, Step: wire.StepCommit, Member: "n1", Service: "http", Record: wire.Encode(r)}).State
 		}
 		for name, change := range map[string]func(*wire.SignedRecord){
 			"version":      func(r *wire.SignedRecord) { r.Version = []byte("v0") },

@@ -42,7 +42,7 @@ func (b *drainBarrier) takeTurn(t *target) *wire.Reply {
 	}
 	var before map[string]string
 	if r.Service == "" && r.List != nil {
-		before = b.recentList(time.Time{})[t.name].Tags
+		before = b.recentList()[t.name].Tags
 	}
 	result := t.takeTurn()
 	if result.State != wire.OK || r.starting.Err() != nil {
@@ -91,7 +91,7 @@ func (b *drainBarrier) await(t *target, result *wire.Reply, awaited []string) *w
 	r := b.runner
 	began, seen := time.Now(), ""
 	for backoff := caller.BackoffMin; ; backoff = min(2*backoff, r.caller.BackoffMax) {
-		problem := b.problem(t, awaited, began)
+		problem := b.problem(t, awaited)
 		switch {
 		case problem == "":
 			return result
@@ -113,32 +113,24 @@ func (b *drainBarrier) await(t *target, result *wire.Reply, awaited []string) *w
 }
 
 // problem returns why a member is not back, or "". After a short drain, only the member may know
-// that it is down. The list then shows when other members see it again. ended is when the
-// command learned of the end of the script.
-func (b *drainBarrier) problem(t *target, awaited []string, ended time.Time) string {
+// that it is down. The list then shows when other members see it again.
+func (b *drainBarrier) problem(t *target, awaited []string) string {
 	r := b.runner
-	if t.version >= wire.ServiceVersion {
-		q := t.newRequest(wire.StepHealth)
-		q.Challenge, q.Awaited = t.start.Challenge, awaited
-		switch answer := r.caller.Call(r.preparing, q, caller.AttemptTimeout, r.caller.Others); {
-		case answer.Reply == nil:
-			return cmp.Or(answer.Last.Error, "no contact")
-		case answer.IsRefusal():
-			// Another agent may have taken the address. Its reply says nothing about the services.
-			return cmp.Or(answer.Detail, "unexpected reply")
-		case answer.Down != "":
-			return answer.Down
-		}
+	q := t.newRequest(wire.StepHealth)
+	q.Challenge, q.Awaited = t.start.Challenge, awaited
+	switch answer := r.caller.Call(r.preparing, q, caller.AttemptTimeout, r.caller.Others); {
+	case answer.Reply == nil:
+		return cmp.Or(answer.Last.Error, "no contact")
+	case answer.IsRefusal():
+		// Another agent may have taken the address. Its reply says nothing about the services.
+		return cmp.Or(answer.Detail, "unexpected reply")
+	case answer.Down != "":
+		return answer.Down
 	}
 	if r.List == nil {
 		return ""
 	}
-	var notBefore time.Time
-	if t.version < wire.ServiceVersion {
-		// The list is the only evidence, and a copy from before the drain shows the services as up.
-		notBefore = ended
-	}
-	m := b.recentList(notBefore)[t.name]
+	m := b.recentList()[t.name]
 	if m.Status != "alive" {
 		return describeStatus(m.Status)
 	}
@@ -148,12 +140,11 @@ func (b *drainBarrier) problem(t *target, awaited []string, ended time.Time) str
 	return ""
 }
 
-// recentList returns a member list that was read at notBefore or later. The members of a batch
-// share the list, because it can be long.
-func (b *drainBarrier) recentList(notBefore time.Time) map[string]wire.Member {
+// recentList returns the member list. The members of a batch share it, because it can be long.
+func (b *drainBarrier) recentList() map[string]wire.Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.listed.Before(notBefore) || time.Since(b.listed) >= b.runner.caller.BackoffMax/4 {
+	if time.Since(b.listed) >= b.runner.caller.BackoffMax/4 {
 		b.list, b.listed = b.runner.list(), time.Now()
 	}
 	return b.list

@@ -86,7 +86,7 @@ func TestOnlyServicesThatWereUpAreAwaited(t *testing.T) {
 
 func TestLongWaitForAMemberIsShownAndCanBeStopped(t *testing.T) {
 	for stopped, want := range map[time.Duration]string{4 * time.Second: "", 6 * time.Second: "n1 > waiting for its services: http is down"} {
-		withStub(t, 2, plan{"prepare": {says(wire.Reply{State: wire.StatePrepared, Version: wire.LatestVersion, Challenge: []byte("c")})}, "health": {stillDown}}, func(c *stub) {
+		withStub(t, 2, plan{"prepare": {says(wire.Reply{State: wire.StatePrepared, Version: wire.Version, Challenge: []byte("c")})}, "health": {stillDown}}, func(c *stub) {
 			c.Batch, c.Drain = 1, time.Second
 			time.AfterFunc(stopped, c.stop)
 			c.want(stopped, "n1 unknown: the run ended before it was back: http is down", "n2 skipped")
@@ -98,21 +98,11 @@ func TestLongWaitForAMemberIsShownAndCanBeStopped(t *testing.T) {
 }
 
 func TestMembersOfABatchShareTheList(t *testing.T) {
-	withStub(t, 9, plan{"prepare": {says(wire.Reply{State: wire.StatePrepared, Version: wire.DrainVersion})}, "wait": {is(wire.OK).after(time.Second)}}, func(c *stub) {
+	withStub(t, 9, plan{"wait": {is(wire.OK).after(time.Second)}}, func(c *stub) {
 		c.Batch, c.Drain = 8, time.Second
 		calls := c.lists(time.Hour, "alive")
 		testutil.Require(t, c.Run(c.ctx))
 		testutil.Want(t, "calls", calls.Load(), 2) // before and after the scripts
-		testutil.Want(t, "questions to older members", len(c.sent(wire.StepHealth)), 0)
-	})
-}
-
-func TestListFromBeforeTheDrainDoesNotCount(t *testing.T) {
-	older := says(wire.Reply{State: wire.StatePrepared, Version: wire.DrainVersion})
-	withStub(t, 2, plan{"prepare": {older}, "wait": {is(wire.OK).after(50 * time.Millisecond)}}, func(c *stub) {
-		c.Batch, c.Drain = 1, time.Millisecond
-		c.lists(10*time.Millisecond, "port_http", "down_http")
-		c.want(time.Minute, "n1 unhealthy: not back after 1m: http is down", "n2 skipped")
 	})
 }
 
@@ -135,20 +125,18 @@ func TestLastMemberIsAwaitedAfterAnExcusedService(t *testing.T) {
 }
 
 func TestNextDrainWaitsForTheLastMember(t *testing.T) {
-	for version, problem := range map[int]string{wire.LatestVersion: "check http: status 404", wire.DrainVersion: "http is down"} {
-		runtest.InSite(t, 3, func(w *runtest.World) {
-			w.Hosts[1].Service.Install("v0/0s") // so that it stays down after its drain
-			c := w.DrainOnly("v1/0s").AsVersion(version)
-			c.Want("n1 unhealthy: not back after 1m: "+problem, "n2 skipped", "n3 skipped")
+	runtest.InSite(t, 3, func(w *runtest.World) {
+		w.Hosts[1].Service.Install("v0/0s") // so that it stays down after its drain
+		c := w.DrainOnly("v1/0s")
+		c.Want("n1 unhealthy: not back after 1m: check http: status 404", "n2 skipped", "n3 skipped")
 
-			defer runtest.After(30*time.Second, func() {
-				w.WantStarts("n1 deploy v1/0s", "n1 deploy v2/0s")
-				w.Hosts[1].Service.Install("v2")
-				w.Change(func() { w.Hosts[2].OnEnd = nil })
-			})()
-			w.DrainOnly("v2/0s").AsVersion(version).Want("n1 ok", "n2 ok", "n3 ok")
-		})
-	}
+		defer runtest.After(30*time.Second, func() {
+			w.WantStarts("n1 deploy v1/0s", "n1 deploy v2/0s")
+			w.Hosts[1].Service.Install("v2")
+			w.Change(func() { w.Hosts[2].OnEnd = nil })
+		})()
+		w.DrainOnly("v2/0s").Want("n1 ok", "n2 ok", "n3 ok")
+	})
 }
 
 func TestNextDrainIgnoresTagsThatAreNotServices(t *testing.T) {
@@ -157,7 +145,7 @@ func TestNextDrainIgnoresTagsThatAreNotServices(t *testing.T) {
 		h.OnEnd = func(string) {
 			_ = h.Agent.SetTags(w.T.Context(), map[string]string{"port_http": "80", "down_reason": "none"})
 		}
-		h.SetDrain(func(string) (func(), error) { return func() {}, nil })
+		h.SetServices(runtest.DrainFunc(func() (func(), error) { return func() {}, nil }))
 		w.DrainOnly("v1").Want("n1 ok", "n2 ok")
 	})
 }

@@ -25,8 +25,7 @@ type Command struct {
 	// Tags are the filters that the members must match: see CompileFilter. Each checks them itself.
 	Tags map[string]string
 	// Service, if set, must be offered by the members. Drain and WaitHealthy concern no other, and
-	// a filter on its port also matches while it is down. Older members check only Tags, and are
-	// unsupported unless List shows that this makes no difference.
+	// a filter on its port also matches while it is down.
 	Service string
 
 	// Batch limits the scripts that run concurrently; 0 means no limit. With a limit, no script
@@ -39,10 +38,8 @@ type Command struct {
 	Timeout time.Duration
 	// WaitHealthy is how long a member waits for its checks after its script; 0 means not at all.
 	WaitHealthy time.Duration
-	// HealthyFor is how long the checks must keep passing after WaitHealthy. Older members cannot
-	// watch them. They are unsupported with NeedsHealthyFor, and otherwise ok after one pass.
-	HealthyFor      time.Duration
-	NeedsHealthyFor bool
+	// HealthyFor is how long the checks must keep passing after WaitHealthy.
+	HealthyFor time.Duration
 	// Drain is how long a member announces its services as down before its script starts. With
 	// Batch, the next member waits until they are back.
 	Drain time.Duration

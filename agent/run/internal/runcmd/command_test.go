@@ -42,7 +42,7 @@ func TestEachMemberHasItsOwnOutcome(t *testing.T) {
 		c.Want("n0 ok", "n1 failed: exit status 3", "n2 no-handler: no handler for uptime",
 			"n3 no-handler: 2 handlers for query:uptime; serf run needs one", "n4 busy: running for an event or query",
 			"n5 denied: needs a signature", "n6 unreachable: member is failed",
-			"n7 unsupported: no reply: HashiCorp Serf or an older version")
+			"n7 unsupported: no reply: HashiCorp Serf or an embedded member")
 		w.WantStarts("n0 uptime v1", "n1 uptime v1")
 		c.WantFinished("n0", time.Second)
 		c.WantFinished("n4", runcmd.BusyTimeout)
@@ -166,7 +166,7 @@ func TestDenialNamesCauseThatNoLineRemedies(t *testing.T) {
 		for want, key := range map[string]sshsigtest.Key{
 			"the RSA key has 1024 bits, but needs at least 2048": {Signer: short}, wire.DetailNoSigners: w.Alice,
 		} {
-			q := &wire.Request{Version: wire.LatestVersion, Step: wire.StepPrepare, Member: "n0", Run: m, Signature: key.SignFile(m.Namespace(), m.Message())}
+			q := &wire.Request{Version: wire.Version, Step: wire.StepPrepare, Member: "n0", Run: m, Signature: key.SignFile(m.Namespace(), m.Message())}
 			if r := w.Send("n0", q); r.State != wire.Denied || r.Detail != want {
 				w.T.Errorf("reply %+v, want %q", r, want)
 			}

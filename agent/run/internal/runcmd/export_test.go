@@ -5,6 +5,5 @@ package runcmd
 const (
 	BusyInterval  = busyInterval
 	BusyTimeout   = busyTimeout
-	GossipDelay   = gossipDelay
 	SurveyTimeout = surveyTimeout
 )

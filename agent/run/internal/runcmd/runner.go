@@ -137,8 +137,8 @@ func (r *runner) orderTargets(self string, list map[string]wire.Member) {
 	byName := make(map[string]*target, len(names))
 	for _, wantDown := range []bool{true, false} {
 		for _, name := range names {
-			if tags := list[name].Tags; wantDown == (len(wire.ServicesDown(tags, r.Service)) > 0) {
-				byName[name] = &target{runner: r, name: name, tags: tags, surveyed: make(chan struct{}), prepared: make(chan struct{})}
+			if wantDown == (len(wire.ServicesDown(list[name].Tags, r.Service)) > 0) {
+				byName[name] = &target{runner: r, name: name, surveyed: make(chan struct{}), prepared: make(chan struct{})}
 				r.targets = append(r.targets, byName[name])
 			}
 		}

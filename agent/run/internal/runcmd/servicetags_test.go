@@ -41,16 +41,3 @@ func TestTagWithoutANameDoesNotHideAnOutage(t *testing.T) {
 		t.Errorf("awaits %q, and excuses %q", awaited, excused)
 	}
 }
-
-func TestTagsOfTheUserAreNotFurtherServices(t *testing.T) {
-	for tags, want := range map[string]bool{
-		"port_http=80 down_reason=none port_forwarding=yes": true,
-		"down_http=80":             true,
-		"port_http=80 down_api=81": false,
-		"port_api=81":              false,
-	} {
-		if got := offersOnly(testutil.Tags(tags), "http"); got != want {
-			t.Errorf("%s: got %v", tags, got)
-		}
-	}
-}

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"slices"
 	"time"
 
 	"serf/agent/internal/release"
 	"serf/agent/internal/runlink"
-	"serf/agent/internal/servicetag"
 	"serf/agent/run/internal/caller"
 	"serf/agent/run/internal/wire"
 )
@@ -32,7 +30,6 @@ const (
 type target struct {
 	runner    *runner
 	name      string
-	tags      map[string]string // in the member list at the start; nil if that was not needed
 	install   release.Start     // zero in a run
 	balancers []string          // see wire.Request.Balancers
 	onReply   func(*wire.Reply) // gets the replies during an install; nil in a run
@@ -45,7 +42,6 @@ type target struct {
 	start              *wire.Request // the only one that is ever signed for this member
 	uncertain          bool          // start was sent without a reply, so it may still arrive
 	cancelled          bool          // a cancel was signed
-	version            int           // the latest that the member supports
 	working            []string      // wire.Reply.Working of the last prepare
 	output             wire.OutputTail
 
@@ -55,16 +51,7 @@ type target struct {
 }
 
 func (t *target) newRequest(s wire.Step) *wire.Request {
-	r := t.runner
-	q := &wire.Request{Version: wire.FirstVersion, Step: s, Member: t.name, Run: r.manifest}
-	if !r.manifest.IsFirstVersion() || r.NeedsHealthyFor || s == wire.StepHealth {
-		// An older member must refuse. If it ignored the new fields, a stop would start the script.
-		q.Version = wire.DrainVersion
-	}
-	if r.manifest.Release != nil {
-		q.Version = wire.ReleaseVersion
-	}
-	return q
+	return &wire.Request{Version: wire.Version, Step: s, Member: t.name, Run: t.runner.manifest}
 }
 
 func (t *target) startStep() wire.Step {
@@ -94,16 +81,8 @@ func (t *target) prepare(ctx context.Context, q *wire.Request, limit caller.Sema
 		return wire.Refusal(wire.Unreachable, "%s", r.Last.Error)
 	case r.State != wire.StatePrepared && !r.IsRefusal():
 		return wire.Refusal(wire.Unsupported, "unexpected reply")
-	case q.Version == wire.ReleaseVersion && r.RejectsVersion():
-		return wire.Refusal(wire.Unsupported, wire.DetailNoReleases)
-	case r.State == wire.Unsupported && wire.CauseOf(r.Detail).HasOnlyFirstVersion:
-		return wire.Refusal(wire.Unsupported, "an older version without -drain, -healthy-for and -stop")
 	}
-	if refused := t.refuseOlder(r.Reply); refused != nil {
-		return refused
-	}
-	t.challenged, t.version = time.Now(), r.Version
-	t.working = r.Working
+	t.challenged, t.working = time.Now(), r.Working
 	if len(q.Signature) > 0 {
 		t.signer = r.Signer
 		t.runner.noteSigner(r.Signer)
@@ -309,8 +288,6 @@ func (t *target) follow(last *wire.Reply) *wire.Reply {
 		return warnOfStart(&wire.Reply{State: wire.Unknown, Detail: last.Detail}, true)
 	case !last.State.Started():
 		return &wire.Reply{State: wire.Unknown, Detail: "unexpected reply: " + last.Detail}
-	case last.State == wire.OK && r.HealthyFor > 0 && t.version < wire.DrainVersion:
-		last.Detail = "an older version: its checks have passed once"
 	}
 	return last
 }
@@ -404,32 +381,4 @@ func (t *target) withoutReply(timeout time.Duration, last wire.Relayed) *wire.Re
 		return &wire.Reply{State: wire.Unknown, Detail: last.Error}
 	}
 	return &wire.Reply{State: wire.Unknown, Detail: "no contact for " + runlink.FormatDuration(timeout.Round(time.Second))}
-}
-
-// refuseOlder returns the refusal of a member that does not know Command.Service, or nil if that
-// makes no difference. answer is its reply to a prepare.
-func (t *target) refuseOlder(answer *wire.Reply) *wire.Reply {
-	r := t.runner
-	if r.Service == "" || answer.Version >= wire.ServiceVersion {
-		return nil
-	}
-	wouldRun := answer.State == wire.StatePrepared || answer.State == wire.Busy
-	usesChecks := r.Drain > 0 || r.WaitHealthy > 0
-	switch {
-	case wire.CauseOf(answer.Detail).TagsDiffer && len(wire.ServicesDown(t.tags, r.Service)) > 0:
-		// An operator repairs a service that is down. Without -node, the command adds a filter on
-		// port_NAME, but the member now has down_NAME. An older member does not take one for the
-		// other, and its "tags do not match" would hide the remedy.
-		return wire.Refusal(wire.Unsupported, "an older version: while %s is down there, -service needs -node", r.Service)
-	case wouldRun && usesChecks && !offersOnly(t.tags, r.Service):
-		// A deploy of the web server would also drain the API on that host, or wait for its check.
-		return wire.Refusal(wire.Unsupported, "an older version: -drain and -wait-healthy would concern its other services too")
-	}
-	return nil
-}
-
-// offersOnly reports whether tags announce the service, and no other.
-func offersOnly(tags servicetag.Tags, service string) bool {
-	isOther := func(s servicetag.Service) bool { return s.Name != service }
-	return tags.IsServer(service) && !slices.ContainsFunc(tags.Services(), isOther)
 }

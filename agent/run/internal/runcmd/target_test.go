@@ -24,9 +24,7 @@ func TestOutcomeFollowsFromTheReplies(t *testing.T) {
 		second  = time.Second
 	)
 	restarted, denied := says(*wire.Refusal(wire.Unreachable, wire.DetailRestarted)), says(*wire.Refusal(wire.Denied, "no"))
-	older := says(wire.Reply{State: wire.StatePrepared})
 	drain := func(c *stub) { c.Drain = second }
-	healthyFor := func(c *stub) { c.HealthyFor = second }
 	timeout := func(d time.Duration) func(*stub) { return func(c *stub) { c.Timeout = d } }
 	for name, tt := range map[string]struct {
 		plan   plan
@@ -35,7 +33,7 @@ func TestOutcomeFollowsFromTheReplies(t *testing.T) {
 		want   string
 	}{
 		"starting agent":      {plan{"prepare": {closed, refused, closed, is(wire.StatePrepared)}}, nil, 0, "ok"},
-		"no runs":             {plan{"prepare": {closed}}, nil, 0, "unsupported: no reply: HashiCorp Serf or an older version"},
+		"no runs":             {plan{"prepare": {closed}}, nil, 0, "unsupported: no reply: HashiCorp Serf or an embedded member"},
 		"closed by a leave":   {plan{"prepare": {fails(wire.Relayed{Error: "member has left", Closed: true, Gone: true})}}, nil, 0, "unreachable: member has left"},
 		"no agent":            {plan{"prepare": {refused}}, nil, time.Minute, "unreachable: connection refused"},
 		"hung agent":          {plan{"prepare": {hangs}}, nil, time.Minute, "unreachable: timeout"},
@@ -79,10 +77,6 @@ func TestOutcomeFollowsFromTheReplies(t *testing.T) {
 			plan{"start": {is(wire.StateDraining)}, "wait": {is(wire.StateRunning).after(4 * second), is(wire.StateRunning)}},
 			timeout(3 * second), 7 * second, "unknown: still running after 3s",
 		},
-
-		"older":                  {plan{"prepare": {older}}, nil, 0, "ok"},
-		"older with healthy-for": {plan{"prepare": {older}}, healthyFor, 0, "ok: an older version: its checks have passed once"},
-		"older fails":            {plan{"prepare": {older}, "wait": {is(wire.Failed)}}, healthyFor, 0, "failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withStub(t, 1, tt.plan, func(c *stub) {
@@ -206,28 +200,6 @@ func TestSlowMembersShareAFewRequests(t *testing.T) {
 	}
 }
 
-func TestOlderMemberIsRefusedOnlyForTheService(t *testing.T) {
-	const others = "unsupported: an older version: -drain and -wait-healthy would concern its other services too"
-	for _, tt := range []struct {
-		tags  string
-		reply wire.Reply
-		want  string
-	}{
-		{"port_http", *wire.Refusal(wire.Denied, wire.DetailTagsDiffer), "denied: its tags do not match"},
-		{"down_http port_db", *wire.Refusal(wire.NoHandler, "none"), "no-handler: none"},
-		{"port_http port_db", wire.Reply{State: wire.Busy}, others},
-		{"port_http down_db", wire.Reply{State: wire.StatePrepared}, others},
-		{"no_service", wire.Reply{State: wire.StatePrepared}, others},
-		{"down_http role", wire.Reply{State: wire.StatePrepared}, "ok"},
-	} {
-		withStub(t, 1, plan{"prepare": {says(tt.reply)}}, func(c *stub) {
-			c.Service, c.Drain = "http", time.Second
-			c.lists(time.Hour, tt.tags)
-			c.want(0, "n1 "+tt.want)
-		})
-	}
-}
-
 // With it, a member without the result can tell whether it has restarted.
 func TestPollHasTheChallengeOfTheStart(t *testing.T) {
 	withStub(t, 1, plan{"prepare": {says(wire.Reply{State: wire.StatePrepared, Challenge: []byte("c")})}}, func(c *stub) {
@@ -268,19 +240,4 @@ func FuzzReply(f *testing.F) {
 			}
 		})
 	})
-}
-
-func TestRequestHasTheOldestVersionThatSuffices(t *testing.T) {
-	for i, change := range []func(*stub){
-		func(c *stub) { c.Service, c.WaitHealthy, c.HealthyFor = "http", time.Minute, time.Second },
-		func(c *stub) { c.Drain = time.Second }, func(c *stub) { c.StopScripts = true }, func(c *stub) { c.NeedsHealthyFor = true },
-	} {
-		withStub(t, 1, nil, func(c *stub) {
-			change(c)
-			c.want(0, "n1 ok")
-			for _, q := range c.requests[1:] {
-				testutil.Want(t, fmt.Sprint("command ", i, ", ", q.Step), q.Version, min(wire.FirstVersion+i, wire.DrainVersion))
-			}
-		})
-	}
 }

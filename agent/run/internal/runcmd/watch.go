@@ -145,23 +145,13 @@ func (w *watch) examineAll(isLast bool) {
 // examine returns the current state of m, which the list describes as listed. It returns nil if
 // ctx ends before there is a sign of a problem.
 func (w *watch) examine(ctx context.Context, m okMember, listed wire.Member) *wire.Reply {
-	down := wire.ServicesDown(listed.Tags, w.runner.Service)
-	switch lag := gossipDelay - time.Since(m.since); {
+	switch {
 	case ctx.Err() != nil:
 		return nil
 	case listed.Status != "alive":
 		return wire.Refusal(wire.Unhealthy, "%s", describeStatus(listed.Status))
-	case m.version >= wire.DrainVersion:
-		return w.ask(ctx, m)
-	case len(down) == 0:
-		// A member of the first version cannot be asked, so the list decides.
-		return &wire.Reply{State: wire.OK}
-	case lag > 0:
-		// The script may just have repaired the service, and that update is still on its way.
-		wire.Pause(ctx, min(lag, w.runner.caller.BackoffMax), nil)
-		return w.examine(ctx, m, w.runner.list()[m.name])
 	}
-	return wire.Refusal(wire.Unhealthy, "%s is down", down[0])
+	return w.ask(ctx, m)
 }
 
 // describeStatus describes a member that is not alive. status is empty if it is not in the list.

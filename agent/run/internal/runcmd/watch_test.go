@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"serf/agent/check"
-	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/runtest"
 	"serf/agent/run/internal/wire"
 	"serf/sim/testutil"
@@ -35,7 +34,6 @@ func TestMemberThatWasOKIsJudgedByItsLastAnswer(t *testing.T) {
 			if got := c.Results["n1"]; got.Outcome != wire.OK && got.Output != nil {
 				t.Errorf("the output is reported again: %+v", got)
 			}
-			testutil.Want(t, "version", c.sent(wire.StepHealth)[0].Version, wire.DrainVersion)
 		})
 	}
 }
@@ -74,33 +72,6 @@ func TestListIsReadBeforeEachStart(t *testing.T) {
 	})
 }
 
-func TestListMayLagBehindAnOlderMember(t *testing.T) {
-	for _, tt := range []struct {
-		list []string // for 2 s each
-		took time.Duration
-		want string
-	}{
-		{[]string{"down_http", "port_http"}, 2 * time.Second, "n1 ok"},
-		{[]string{"down_http"}, runcmd.GossipDelay, "n1 unhealthy: was ok, but then: http is down"},
-	} {
-		withStub(t, 1, plan{"prepare": {says(wire.Reply{State: wire.StatePrepared})}}, func(c *stub) {
-			c.WaitHealthy = time.Minute
-			c.lists(2*time.Second, tt.list...)
-			c.want(tt.took, tt.want)
-		})
-	}
-}
-
-func TestInterruptEndsTheWaitForALaggingList(t *testing.T) {
-	withStub(t, 1, plan{"prepare": {says(wire.Reply{State: wire.StatePrepared})}}, func(c *stub) {
-		c.WaitHealthy = time.Minute
-		c.lists(time.Hour, "down_http")
-		time.AfterFunc(time.Second, c.interrupt)
-		testutil.Want(t, "fails", c.Run(c.ctx) != nil, true)
-		testutil.Want(t, "duration", time.Since(c.Began), time.Second)
-	})
-}
-
 func TestInterruptIsAnErrorOnlyIfAllSeemOK(t *testing.T) {
 	withStub(t, 2, plan{"n2 wait": {hangs}}, func(c *stub) {
 		c.WaitHealthy = time.Minute
@@ -130,19 +101,6 @@ func TestMembersThatStartTogetherShareASlowList(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestLagOfTheListCountsFromTheOutcome(t *testing.T) {
-	p := plan{
-		"n1 prepare": {says(wire.Reply{State: wire.StatePrepared})},
-		"n1 wait":    {is(wire.OK).after(time.Millisecond)}, // n2 has started by then
-		"n2 wait":    {is(wire.OK).after(450 * time.Millisecond)},
-	}
-	withStub(t, 2, p, func(c *stub) {
-		c.WaitHealthy = time.Minute
-		c.lists(time.Hour, "down_http")
-		c.want(runcmd.GossipDelay, "n1 unhealthy: was ok, but then: http is down", "n2 ok")
-	})
 }
 
 func TestOldPassDoesNotHideADeath(t *testing.T) {

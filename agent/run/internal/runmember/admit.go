@@ -47,7 +47,7 @@ func (s *Server) admit(in *incoming) *wire.Reply {
 		// A paused check makes no attempts, so the service could never be seen to return. A run
 		// without a service is admitted: the script of a first deploy may set the missing tag.
 		return wire.Refusal(wire.Unsupported, "%s", DescribeCheck(checks[paused]))
-	case in.Run.Drain > 0 && (len(checks) == 0 || !s.canDrain(service)):
+	case in.Run.Drain > 0 && (len(checks) == 0 || s.services.Load() == nil):
 		return wire.Refusal(wire.Unsupported, "%s for -drain", noChecks)
 	case !in.Run.Selects(s.agent.View().Local.Tags):
 		// The list of the command may be stale or forged. A run that was signed for role=web must
@@ -55,7 +55,7 @@ func (s *Server) admit(in *incoming) *wire.Reply {
 		return wire.Refusal(wire.Denied, wire.DetailTagsDiffer)
 	case in.Run.Drain > 0 && !m.Signed && !in.origin.MayDrain:
 		// A client that may only send events must not be able to take servers out of service.
-		return wire.Refusal(wire.Denied, "-drain needs a signed handler, or the role operator on an upgraded agent")
+		return wire.Refusal(wire.Denied, "-drain needs a signed handler, or the role operator")
 	case !m.Signed:
 		return &wire.Reply{State: wire.StatePrepared}
 	}
@@ -74,16 +74,6 @@ func (s *Server) authorize(in *incoming) *wire.Reply {
 		return s.chooseKeys(in)
 	}
 	return &wire.Reply{State: wire.StatePrepared, NeedsSignature: true}
-}
-
-// canDrain reports whether the member can drain a service alone, or all if service is empty.
-func (s *Server) canDrain(service string) bool {
-	services := s.services.Load()
-	if services == nil {
-		return false
-	}
-	_, drainsAll := (*services).(drainFunc)
-	return service == "" || !drainsAll
 }
 
 // findStoppable replaces m if scripts have outlived their handler, which a reload has removed or

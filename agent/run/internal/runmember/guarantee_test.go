@@ -20,7 +20,7 @@ import (
 
 // challenge returns a new challenge of q's member for the manifest of q.
 func challenge(w *runtest.World, q *wire.Request) []byte {
-	return w.Send(q.Member, &wire.Request{Version: wire.LatestVersion, Step: wire.StepPrepare, Member: q.Member, Run: q.Run}).Challenge
+	return w.Send(q.Member, &wire.Request{Version: wire.Version, Step: wire.StepPrepare, Member: q.Member, Run: q.Run}).Challenge
 }
 
 // releaseAgain replaces the temporary key of q by one of the agent, and signs a new start with it.
@@ -149,7 +149,7 @@ func TestForeignChallengeRunsNothing(t *testing.T) {
 					if !r.IsRefusal() {
 						w.T.Errorf("reply %+v", r)
 					}
-					r = w.Send("n2", &wire.Request{Version: wire.LatestVersion, Step: wire.StepStart, Member: "n2", Run: q.Run,
+					r = w.Send("n2", &wire.Request{Version: wire.Version, Step: wire.StepStart, Member: "n2", Run: q.Run,
 						Signature: q.Signature, Challenge: q.Challenge, Payload: q.Payload, Proof: q.Proof})
 					if r.State != wire.Denied {
 						w.T.Errorf("reply of n2 %+v", r)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -126,7 +125,7 @@ func TestDrainLastsFromBeforeTheScriptToItsEnd(t *testing.T) {
 		if h.Service.IsDrained() || !slices.Equal(c.Followed, []string{"n1 > draining", "n1 > "}) {
 			w.T.Errorf("drained: %v; followed %q", h.Service.IsDrained(), c.Followed)
 		}
-		h.SetDrain(func(string) (func(), error) { return nil, errors.New("busy") })
+		h.SetServices(runtest.DrainFunc(func() (func(), error) { return nil, errors.New("busy") }))
 		c = w.Command("deploy", "n1")
 		c.Drain = time.Second
 		c.Want("n1 skipped: cannot drain: busy")
@@ -141,27 +140,6 @@ func TestServerInMaintenanceIsNotARelapse(t *testing.T) {
 		w.Deploy("v1").Want("n1 ok", "n2 ok")
 		if w.Starts[0] != "n2 deploy v1" {
 			w.T.Errorf("started %q", w.Starts)
-		}
-	})
-}
-
-func TestOlderMemberWorksOrIsUnsupported(t *testing.T) {
-	const once = "an older version: its checks have passed once"
-	runtest.InSite(t, 2, func(w *runtest.World) {
-		for _, ask := range []func(*runtest.Trial){
-			func(c *runtest.Trial) { c.Drain = time.Second }, func(c *runtest.Trial) { c.NeedsHealthyFor = true }, func(c *runtest.Trial) { c.StopScripts = true },
-		} {
-			c := w.Deploy("v1").AsFirstVersion("n1")
-			ask(c)
-			c.Want("n1 unsupported: an older version without -drain, -healthy-for and -stop", "n2 skipped")
-		}
-		w.Hosts[1].Service.Install("v0/0s") // the list still shows that when it is ok
-		w.Pass(10 * time.Second)
-		w.Deploy("v1").AsFirstVersion("n1").Want("n1 ok: "+once, "n2 ok")
-
-		c := w.Deploy("v2/3s").AsFirstVersion("n1")
-		if err := c.Run(w.T.Context()); err != nil || !strings.HasSuffix(c.Results["n1"].Detail, "then: http is down") {
-			w.T.Errorf("%v: %+v", err, c.Results)
 		}
 	})
 }

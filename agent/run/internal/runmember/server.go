@@ -58,17 +58,6 @@ func (s *Server) SetSignersFile(path string) { s.signersFile.Store(&path) }
 // SetServices lets runs drain the services of the member, and repeat their checks quickly.
 func (s *Server) SetServices(services runlink.Services) { s.services.Store(&services) }
 
-// SetDrain is like SetServices, but runs can then drain only all services together.
-func (s *Server) SetDrain(drain func(reason string) (endDrain func(), err error)) {
-	s.SetServices(drainFunc(drain))
-}
-
-// drainFunc is the argument of SetDrain. It implements runlink.Services.
-type drainFunc func(reason string) (endDrain func(), err error)
-
-func (f drainFunc) Drain(handler, _ string) (func(), error) { return f(runlink.DrainReason(handler)) }
-func (drainFunc) Watch(string, time.Duration) func()        { return func() {} }
-
 // Counts returns the number of runs on this member by their outcome.
 func (s *Server) Counts() map[wire.Outcome]uint64 {
 	s.mu.Lock()
@@ -98,8 +87,8 @@ func (s *Server) Reply(ctx context.Context, r runlink.Request) *wire.Reply {
 	isQuestion := q.Step == wire.StepStatus || q.Step == wire.StepCommit
 	isTooLong := len(q.Keys) > wire.OfferedMax || len(q.Payload) > wire.PayloadBytesMax
 	switch {
-	case err == nil && (q.Version < wire.FirstVersion || q.Version > wire.LatestVersion):
-		return wire.Refusal(wire.Unsupported, wire.DetailOnlyVersion+"s %d to %d of serf run", wire.FirstVersion, wire.LatestVersion)
+	case err == nil && (q.Version < wire.VersionMin || q.Version > wire.Version):
+		return wire.Refusal(wire.Unsupported, "the member supports only versions %d to %d of serf run", wire.VersionMin, wire.Version)
 	case err != nil || (!isQuestion && !q.Run.IsValid()) || isTooLong:
 		return wire.Refusal(wire.Unsupported, "the member cannot read the request")
 	case q.Member != s.agent.Name():
@@ -149,7 +138,7 @@ func (s *Server) noteRefusal(in *incoming, r *wire.Reply) *wire.Reply {
 // prepare replies with a refusal or a challenge.
 func (s *Server) prepare(in *incoming) *wire.Reply {
 	r := s.admit(in)
-	r.Version = wire.LatestVersion
+	r.Version = wire.Version
 	if r.State != wire.StatePrepared {
 		return r
 	}

@@ -22,10 +22,10 @@ import (
 func FuzzRequest(f *testing.F) {
 	m, _, _ := runcmd.NewManifest(&runcmd.Command{Name: "deploy", Tags: map[string]string{"role": "w.*"}})
 	for _, s := range []wire.Step{wire.StepPrepare, wire.StepStart, wire.StepWait, wire.StepHealth} {
-		f.Add(wire.Encode(wire.Request{Version: wire.LatestVersion, Step: s, Member: "n0", Run: m, Offer: true, Keys: []string{"k"}, Hold: time.Hour,
+		f.Add(wire.Encode(wire.Request{Version: wire.Version, Step: s, Member: "n0", Run: m, Offer: true, Keys: []string{"k"}, Hold: time.Hour,
 			Signature: []byte("s"), Challenge: make([]byte, runmember.ChallengeBytes), Proof: make([]byte, 64)}))
 	}
-	f.Add(wire.Encode(wire.Request{Version: wire.LatestVersion + 1}))
+	f.Add(wire.Encode(wire.Request{Version: wire.Version + 1}))
 	f.Add([]byte("\x81\xa4Keys\xdd\xff\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		runtest.InWorld(t, 1, func(w *runtest.World) {
@@ -49,7 +49,7 @@ type session struct {
 func newSession(w *runtest.World, c runcmd.Command) *session {
 	m, key, err := runcmd.NewManifest(&c)
 	testutil.Require(w.T, err)
-	s := &session{w: w, key: key, start: wire.Request{Version: wire.LatestVersion, Member: "n0", Run: m, WaitHealthy: c.WaitHealthy, HealthyFor: c.HealthyFor}}
+	s := &session{w: w, key: key, start: wire.Request{Version: wire.Version, Member: "n0", Run: m, WaitHealthy: c.WaitHealthy, HealthyFor: c.HealthyFor}}
 	s.start.Signature = w.Alice.SignFile(m.Namespace(), m.Message())
 	s.start.Challenge = w.Hosts[0].IssueChallenge(m.Digest())
 	s.start.Proof = ed25519.Sign(key, wire.StartMessage(m.Digest(), "n0", s.start.Challenge))
@@ -109,7 +109,7 @@ func TestMalformedRequestsAreUnsupported(t *testing.T) {
 		} {
 			s.want(wire.StepStart, "unsupported: the member cannot read the request", change)
 		}
-		for _, version := range []int{wire.FirstVersion - 1, wire.LatestVersion + 1} {
+		for _, version := range []int{wire.VersionMin - 1, wire.Version + 1} {
 			s.want(wire.StepStart, "unsupported: the member supports only versions 1 to 4 of serf run", func(q *wire.Request) { q.Version = version })
 		}
 		s.want("restart", "unsupported: the member does not know the step of the request")
@@ -150,7 +150,7 @@ func TestReplyIsNotHeldIfThereIsSomethingNew(t *testing.T) {
 		r := s.want(wire.StepWait, "checking: check http: status 503", saw(wire.Seen{State: wire.StateChecking, Output: 3}))
 		testutil.Want(t, "duration", r.Elapsed, h.Duration)
 		w.Pass(20 * time.Second)
-		testutil.Want(t, "output for an older command", string(s.want(wire.StepWait, "unhealthy: check http: status 503").Output), "abc")
+		testutil.Want(t, "output without Seen", string(s.want(wire.StepWait, "unhealthy: check http: status 503").Output), "abc")
 		wantLog(w, " is unhealthy: check http: status 503\n")
 	})
 }
@@ -248,6 +248,6 @@ func TestRefusalHasNoChallengeAndOutranksBusy(t *testing.T) {
 		newSession(w, runcmd.Command{Name: "deploy"}).want(wire.StepStart, "running")
 		r := newSession(w, runcmd.Command{Name: "deploy"}).want(wire.StepPrepare, "denied: needs a signature", func(q *wire.Request) { q.Signature, q.Offer = nil, true })
 		testutil.Want(t, "length of the challenge", len(r.Challenge), 0)
-		testutil.Want(t, "version", r.Version, wire.LatestVersion)
+		testutil.Want(t, "version", r.Version, wire.Version)
 	})
 }

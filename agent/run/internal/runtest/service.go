@@ -291,3 +291,9 @@ func (w *World) DrainOnly(release string) *Trial {
 	c.Drain, c.WaitHealthy, c.HealthyFor = 5*time.Second, 0, 0
 	return c
 }
+
+// DrainFunc is a runlink.Services that calls itself for each drain, and has no checks to repeat.
+type DrainFunc func() (endDrain func(), err error)
+
+func (f DrainFunc) Drain(_, _ string) (func(), error) { return f() }
+func (DrainFunc) Watch(string, time.Duration) func()  { return func() {} }

@@ -24,50 +24,6 @@ func (w *World) WithheldStart() (start *wire.Request) {
 	return start
 }
 
-// AsFirstVersion makes a member behave like one that knows only the first version of requests.
-func (c *Trial) AsFirstVersion(member string) *Trial {
-	c.Intercept = func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
-		if q.Member != member {
-			return pass(q)
-		}
-		if q.Version != 1 {
-			return wire.Refusal(wire.Unsupported, "the member supports only version 1 of serf run")
-		}
-		q.HealthyFor, q.Seen = 0, nil
-		r := pass(q)
-		r.Version = 0
-		if r.InProgress() {
-			r.Detail = ""
-		}
-		return r
-	}
-	return c
-}
-
-// AsVersion makes all members claim a version, and check only the tag filters as older ones do.
-func (c *Trial) AsVersion(version int) *Trial {
-	c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
-		b, err := c.Forward(ctx, member, body)
-		envelope, _ := wire.Decode[wire.Relayed](b)
-		r, replyErr := wire.Decode[wire.Reply](envelope.Reply)
-		if err != nil || replyErr != nil || version == wire.LatestVersion {
-			return b, err
-		}
-		q, _ := wire.Decode[wire.Request](body)
-		r.Version, r.Down = version, ""
-		if q.Step == wire.StepPrepare && !wire.MatchTags(q.Run.Tags, c.listed(member).Tags) {
-			r = *wire.Refusal(wire.Denied, wire.DetailTagsDiffer)
-		}
-		return wire.Encode(wire.Relayed{Reply: wire.Encode(r)}), nil
-	}
-	return c
-}
-
-func (c *Trial) listed(member string) wire.Member {
-	list, _ := c.List(context.Background())
-	return list[slices.IndexFunc(list, func(m wire.Member) bool { return m.Name == member })]
-}
-
 // Trial is a command with its results. It implements Signer and Follower.
 type Trial struct {
 	runcmd.Command

@@ -43,10 +43,8 @@ type Cause struct {
 type FullCause struct {
 	Cause
 
-	RejectsKey, RejectsVersion bool
-	HasOnlyFirstVersion        bool
-	TagsDiffer                 bool
-	IsLasting                  bool // an install waits for its check to keep passing
+	RejectsKey bool
+	IsLasting  bool // an install waits for its check to keep passing
 	// CannotStore reports that release_file is the whole reason. Unwritable also covers details
 	// that only mention it.
 	CannotStore bool
@@ -55,8 +53,8 @@ type FullCause struct {
 	TargetLeft, TargetNotKnown bool
 }
 
-// Details, or parts of them, that CauseOf recognizes. Agents of all versions send them, so they
-// must not be reworded.
+// Details, or parts of them, that CauseOf recognizes. Members send most of them, so a
+// rewording would confuse commands during an upgrade.
 const (
 	DetailNeedsSignature = "needs a signature"
 	DetailKeyNotAllowed  = "key is not allowed"
@@ -68,11 +66,10 @@ const (
 	DetailReplaced       = "another run has started after the command had stopped asking"
 	DetailEndedBefore    = "the run ended before "
 	DetailStatus         = "member is " // followed by the status
-	DetailOnlyVersion    = "the member supports only version"
 	// DetailNoSigners is a denial that no line in the file would remedy.
 	DetailNoSigners = DetailKeyNotAllowed + ": its allowed_signers_file is unusable; see its log"
 	// DetailNoReply describes a member that closes each stream.
-	DetailNoReply = "no reply: HashiCorp Serf or an older version"
+	DetailNoReply = "no reply: HashiCorp Serf or an embedded member"
 	// DetailSilentBalancer begins the cause for a load balancer that a server cannot reach.
 	DetailSilentBalancer = "its agent does not reply"
 
@@ -122,13 +119,10 @@ func CauseOf(detail string) FullCause {
 			FailedRevert:   versionAfter(release.DetailRevertFailed),
 			FailedUndo:     versionAfter(release.DetailUndoFailed),
 		},
-		RejectsKey:          isAboutKey && denial != DetailNoSigners,
-		RejectsVersion:      begins(DetailOnlyVersion),
-		HasOnlyFirstVersion: detail == DetailOnlyVersion+" 1 of serf run",
-		TagsDiffer:          detail == DetailTagsDiffer,
-		IsLasting:           detail == release.WaitsForLasting,
-		CannotStore:         begins(release.DetailUnwritable),
-		TargetLeft:          detail == release.DetailLeft,
-		TargetNotKnown:      detail == DetailNotKnown,
+		RejectsKey:     isAboutKey && denial != DetailNoSigners,
+		IsLasting:      detail == release.WaitsForLasting,
+		CannotStore:    begins(release.DetailUnwritable),
+		TargetLeft:     detail == release.DetailLeft,
+		TargetNotKnown: detail == DetailNotKnown,
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"serf/sim/testutil"
 )
 
-// The texts are those of released agents, and are typed out so that a rewording fails here.
-func TestDetailsOfReleasedAgentsHaveTheirCauses(t *testing.T) {
+// Members send these texts. They are typed out so that a rewording fails here.
+func TestDetailsHaveTheirCauses(t *testing.T) {
 	for detail, want := range map[string]wire.Cause{
 		"check http: status 502":                                       {},
 		"member is failed":                                             {MemberFailed: true},
@@ -36,7 +36,7 @@ func TestDetailsOfReleasedAgentsHaveTheirCauses(t *testing.T) {
 		"the load balancer lb 2 does not confirm the drain: its agent does not reply (member is failed); start it, or prune the member if it is gone for good": {
 			Balancer: true, SilentBalancer: "lb 2",
 		},
-		"no reply: HashiCorp Serf or an older version": {NoReply: true},
+		"no reply: HashiCorp Serf or an embedded member": {NoReply: true},
 	} {
 		testutil.WantEqual(t, detail, wire.CauseOf(detail).Cause, want)
 	}
@@ -50,13 +50,9 @@ func TestDetailsThatSteerTheProtocolKeepTheirText(t *testing.T) {
 		"record of v1: key is not allowed": {RejectsKey: true},
 		"key is not allowed: its allowed_signers_file is unusable; see its log": {},
 
-		"the member supports only version 1 of serf run":       {RejectsVersion: true, HasOnlyFirstVersion: true},
-		"the member supports only versions 1 to 3 of serf run": {RejectsVersion: true},
-
 		"cannot write release_file: no space left":             {CannotStore: true},
 		"installed v2, but cannot write release_file: timeout": {},
 
-		"its tags do not match":     {TagsDiffer: true},
 		"its check to keep passing": {IsLasting: true},
 		"member is not known":       {TargetNotKnown: true},
 		"member has left":           {TargetLeft: true},

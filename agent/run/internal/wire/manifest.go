@@ -21,17 +21,10 @@ type Manifest struct {
 	PayloadHash []byte            // SHA-256
 	Tags        map[string]string // filters that the member must match; see servicePrefix
 	Key         []byte            // public part of the temporary Ed25519 key
-
-	// Version 2.
-	Drain time.Duration `codec:",omitempty"` // signed because it delays the script
-	Stop  bool          `codec:",omitempty"` // end scripts instead of starting one
-
-	// Version 4.
-	Release *ReleaseTerms `codec:",omitempty"` // nil in a run
+	Drain       time.Duration     `codec:",omitempty"` // signed because it delays the script
+	Stop        bool              `codec:",omitempty"` // end scripts instead of starting one
+	Release     *ReleaseTerms     `codec:",omitempty"` // nil in a run
 }
-
-// IsFirstVersion reports whether members of the first version can do what m describes.
-func (m *Manifest) IsFirstVersion() bool { return m.Drain == 0 && !m.Stop }
 
 func (m *Manifest) IsValid() bool {
 	return len(m.ID) == IDBytes && m.Name != "" && len(m.Name) <= NameBytesMax &&
@@ -44,7 +37,7 @@ func (m *Manifest) Namespace() string { return "serf:" + m.Name }
 // Message returns the bytes that the SSH key signs.
 func (m *Manifest) Message() []byte {
 	b := appendFields(nil, "serf run manifest 1")
-	if !m.IsFirstVersion() {
+	if m.Drain != 0 || m.Stop {
 		b = appendFields(nil, "serf run manifest 2", strconv.FormatInt(int64(m.Drain), 10), strconv.FormatBool(m.Stop))
 	}
 	if m.Release != nil {

@@ -7,7 +7,7 @@ import (
 	"serf/sim/testutil"
 )
 
-// Members of earlier releases compute the same bytes to verify a signature.
+// During an upgrade, members compute the same bytes to verify a signature. Stored records need them too.
 func TestSignedBytesDoNotChange(t *testing.T) {
 	const fields = "\x00\x00\x00\x02id\x00\x00\x00\x02sh\x00\x00\x00\x04hash\x00\x00\x00\x03key\x00\x00\x00\x04role\x00\x00\x00\x03web"
 	m := Manifest{ID: []byte("id"), Name: "sh", PayloadHash: []byte("hash"), Key: []byte("key"), Tags: map[string]string{"role": "web"}}

@@ -33,16 +33,10 @@ import (
 )
 
 const (
-	// LatestVersion is the latest version. A request has FirstVersion if a member may ignore the
-	// fields that this version lacks. Members refuse versions that they do not know.
-	FirstVersion, LatestVersion = 1, 4
-	// DrainVersion has added drains, stops and questions about health.
-	DrainVersion = 2
-	// ServiceVersion has added runs for one service. No request needs it: the command decides from
-	// the version in a reply.
-	ServiceVersion = 3
-	// ReleaseVersion has added "serf release".
-	ReleaseVersion = 4
+	// Version is that of each request and of the reply to a prepare. Members refuse requests with a
+	// later one, and treat those from VersionMin on alike. Commands of build 0a186d40 send lower
+	// ones, and omit steps if a reply has a lower one.
+	Version, VersionMin = 4, 1
 	// PayloadBytesMax limits the payload of a run.
 	PayloadBytesMax = 64 << 10
 	// OutputBytesMax is how much of the end of its output a result has.
@@ -87,10 +81,10 @@ const (
 	StepPrepare Step = "prepare"
 	StepStart   Step = "start"
 	StepWait    Step = "wait"
-	StepHealth  Step = "health" // version 2
-	StepCancel  Step = "cancel" // version 2: a wait that first ends the run if it is still draining
+	StepHealth  Step = "health"
+	StepCancel  Step = "cancel" // a wait that first ends the run if it is still draining
 
-	// Version 4.
+	// Only for releases.
 	StepStatus Step = "status" // has no manifest
 	StepCommit Step = "commit" // a status that first stores a record
 	StepUndo   Step = "undo"   // a start that reverts the release
@@ -138,7 +132,7 @@ type Request struct {
 	Have    *release.Stamp // asks for the record if that has a higher stamp
 	Record  []byte         // to commit; an encoded SignedRecord
 
-	// Older servers ignore the following.
+	// Only for releases.
 	Notice    *release.Notice // status
 	Purpose   release.Purpose // start
 	HasWorked bool            // start
@@ -158,7 +152,7 @@ type Seen struct {
 type Reply struct {
 	_struct struct{} `codec:",omitempty"` //lint:ignore U1000 options of the library
 
-	Version int // the latest that the member supports; 0 means FirstVersion
+	Version int // see Version
 	State   Outcome
 	Detail  string
 	Signer  string // first field of the line that allows the key
@@ -175,22 +169,20 @@ type Reply struct {
 	Output     []byte
 	Omitted    int64 // bytes before Output
 
-	// After a question about health, from ServiceVersion on.
+	// After a question about health.
 	Down  string // describes a service that is announced as down, except for maintenance
 	Stale bool   // the state is checking only because a pass is older than Request.PassAgeMax
 
-	// Version 4.
-	Reverts bool            // the install has failed, and its outcome follows after the revert
-	Install *release.Result // with the outcome of an install or undo
-	Status  *release.Status // after a status or commit
-	Record  []byte          // see Request.Have
-
-	// Older servers send none of the following.
-	HasPassed    bool        // the release has passed the check once
-	FailedOutput []byte      // with the outcome; see Result.FailedOutput
-	Preflight    *Preflight  // see Request.Preflight
-	Drain        *DrainReply // see Request.Drain
-	Balancers    []string    // in a status for a command; see Request.Balancers
+	// Only for releases.
+	Reverts      bool            // the install has failed, and its outcome follows after the revert
+	Install      *release.Result // with the outcome of an install or undo
+	Status       *release.Status // after a status or commit
+	Record       []byte          // see Request.Have
+	HasPassed    bool            // the release has passed the check once
+	FailedOutput []byte          // with the outcome; see Result.FailedOutput
+	Preflight    *Preflight      // see Request.Preflight
+	Drain        *DrainReply     // see Request.Drain
+	Balancers    []string        // in a status for a command; see Request.Balancers
 }
 
 // Relayed is a message from its agent to the command.

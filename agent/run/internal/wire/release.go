@@ -22,8 +22,6 @@ const (
 	// BalancersMax limits the names of load balancers in a message, and the former ones that a
 	// server remembers. One that has left or failed is enough to stop a release.
 	BalancersMax = 32
-
-	DetailNoReleases = "an older version without serf release"
 )
 
 // ReleaseTerms is the part of a manifest that only releases have. All of it is signed, because
@@ -71,7 +69,7 @@ func ProofMessage(s Step, run Digest, member string, challenge []byte) []byte {
 }
 
 func NewQuestion(service string, q release.Question) *Request {
-	return &Request{Version: ReleaseVersion, Step: StepStatus, Member: q.Server, Service: service, PassAgeMax: q.PassAgeMax}
+	return &Request{Version: Version, Step: StepStatus, Member: q.Server, Service: service, PassAgeMax: q.PassAgeMax}
 }
 
 // DrainQuestion is a release.DrainQuestion on the wire.
@@ -80,7 +78,7 @@ type DrainQuestion struct {
 	Server string
 }
 
-// DrainReply tells the reply of a load balancer from the status that an older server would send.
+// DrainReply is the reply of a load balancer. A reply without it confirms nothing.
 type DrainReply struct {
 	Cause string // why it does not confirm; may be empty
 }

@@ -57,11 +57,6 @@ func GoneDetail(status string) string {
 // RejectsKey reports whether the member has denied the run because it allows none of the keys.
 func (r *Reply) RejectsKey() bool { return r.State == Denied && CauseOf(r.Detail).RejectsKey }
 
-// RejectsVersion reports whether the member does not know the version of the request.
-func (r *Reply) RejectsVersion() bool {
-	return r.State == Unsupported && CauseOf(r.Detail).RejectsVersion
-}
-
 // OutputAfter returns the part of some output that follows its first n bytes, and the number of
 // bytes before that part. end is the end of the output, and omitted the number of bytes before end.
 func OutputAfter(n int64, end []byte, omitted int64) ([]byte, int64) {

@@ -46,7 +46,7 @@ func MatchTags(filters, tags map[string]string) bool {
 }
 
 // servicePrefix begins the key of the tag filter that names the service of a run. No -tag has such
-// a key, and the filter matches anything. So all versions verify the signature in the same way.
+// a key, and the filter matches anything.
 const servicePrefix = "service="
 
 // WithService returns the tag filters of a manifest for a service, which may be empty.

@@ -72,7 +72,7 @@ func TestFiltersSelectByAnnouncedTags(t *testing.T) {
 	}
 }
 
-// Members of earlier versions apply the same rule to the same signed filters.
+// During an upgrade, all members must apply the same rule to the same signed filters.
 func TestRunForANamedServiceAcceptsAnyValue(t *testing.T) {
 	m := wire.Manifest{Tags: wire.WithService(map[string]string{"port_job": ".+"}, "job")}
 	for tags, want := range map[string]bool{
