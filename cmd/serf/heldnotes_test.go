@@ -111,8 +111,8 @@ func TestWarningsOfRunsAndReleasesAreInTheEntries(t *testing.T) {
 			o.note("Stopped the release of v2 by ci")
 			o.ended(run.ReleaseSummary{Stopped: "v2", HasReacted: true})
 		}},
-		"doubtful stop": {flag: "-stop", b: "the older agents | " + unreacted, after: func(o releaseOutput) {
-			o.note("warning: the older agents")
+		"doubtful stop": {flag: "-stop", b: "too late | " + unreacted, after: func(o releaseOutput) {
+			o.note("warning: too late")
 			o.note(unreacted)
 			o.ended(run.ReleaseSummary{Stopped: "v2"})
 		}},

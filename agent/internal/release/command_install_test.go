@@ -29,7 +29,7 @@ func newSteps(t *testing.T, o Options, servers ...string) *steps {
 	var members []Member
 	for _, name := range servers {
 		members = append(members, Member{Name: name, Presence: Alive, Up: true})
-		s.statuses[name] = &Status{Health: Serving, Stored: true, HasLeases: true, History: installedState(1).History()}
+		s.statuses[name] = &Status{Health: Serving, Stored: true, History: installedState(1).History()}
 	}
 	o.Version = "v2"
 	s.Command = NewCommand(epoch, o, members, rand.New(rand.NewPCG(1, 2)))

@@ -11,7 +11,7 @@ import (
 // version back. So a rollback is committed at its first good server, and goes on with the others.
 // If the command ends first, they catch up.
 
-// rollback is the state of a rollback that may commit early.
+// rollback is the state of a command that rolls back.
 type rollback struct {
 	isOutage bool   // the survey has found most servers down, and none that serves
 	commit   *round // carries the record to the servers; nil before the first good server
@@ -20,14 +20,9 @@ type rollback struct {
 	progressAt    time.Time // when a server last got its result, or was out without one
 }
 
-// newRollback returns nil if a server is older. That one would catch up immediately, in spite of
-// -min-up, and then install again.
 func newRollback(statuses []*Status) *rollback {
 	count := make(map[Health]int)
 	for _, status := range statuses {
-		if !status.CommitsEarly {
-			return nil
-		}
 		count[status.Health]++
 	}
 	return &rollback{isOutage: count[Serving] == 0 && 2*count[Down] > len(statuses)-count[Maintenance]}

@@ -24,7 +24,7 @@ func TestMaintenanceNeitherMakesNorHidesAnOutage(t *testing.T) {
 			healths := slices.Concat(s.healths, slices.Repeat([]Health{Maintenance}, maintained))
 			var statuses []*Status
 			for _, h := range healths {
-				statuses = append(statuses, &Status{Health: h, CommitsEarly: true})
+				statuses = append(statuses, &Status{Health: h})
 			}
 			want(t, fmt.Sprint("an outage with ", healths), newRollback(statuses).isOutage, s.isOutage)
 		}

@@ -38,7 +38,7 @@ func TestHistoryOfAnotherServerIsChecked(t *testing.T) {
 	want(t, "the bytes of a signer", len(got[1].Signer), signerBytesMax)
 }
 
-func TestUpgradedServerLacksItsHistoryUntilTheNextVersion(t *testing.T) {
+func TestServerLacksItsHistoryUntilTheNextVersion(t *testing.T) {
 	state := installedState(1)
 	state.LacksHistory = true
 	b := newBench(t, state)

@@ -13,7 +13,7 @@ import (
 
 // Outlook returns a sentence for each version that servers have without a commit, by that version.
 // statuses has the replies of the servers by name. isComplete reports that no server is failed or
-// silent. Older servers do not report their leases, and are omitted.
+// silent.
 func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[string]string {
 	var site outlook
 	servers := make(map[string][]string) // by version
@@ -21,7 +21,7 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 		status := statuses[name]
 		site.add(name, status, wanted)
 		isAhead := status.Installed.After(wanted.Stamp) && status.Version != wanted.Version
-		if isAhead && status.CommitsEarly && CheckVersion(status.Version) == nil {
+		if isAhead && CheckVersion(status.Version) == nil {
 			servers[status.Version] = append(servers[status.Version], name)
 		}
 	}

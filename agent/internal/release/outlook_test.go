@@ -3,8 +3,8 @@ package release
 import "testing"
 
 func TestOutlookSaysWhatServersWillDo(t *testing.T) {
-	wanted := Status{Version: "v1", Installed: releaseOf(1).Stamp, Health: Serving, CommitsEarly: true}
-	kept := Status{Version: "v2", Installed: releaseOf(2).Stamp, Health: Serving, CommitsEarly: true}
+	wanted := Status{Version: "v1", Installed: releaseOf(1).Stamp, Health: Serving}
+	kept := Status{Version: "v2", Installed: releaseOf(2).Stamp, Health: Serving}
 	with := func(s Status, change func(*Status)) Status { change(&s); return s }
 	leased := with(kept, func(s *Status) { s.Leased, s.LeaseLeft = true, 40*sec })
 	const returns = "in 40 s, a will begin to return to v1, one server at a time"
@@ -28,7 +28,6 @@ func TestOutlookSaysWhatServersWillDo(t *testing.T) {
 		"maintenance":       {leased, with(leased, func(s *Status) { s.Health = Maintenance }), true, returns + "; b cannot return to v1 during the maintenance"},
 		"turn is kept":      {a: leased, b: Status{Version: Unfinished, Marked: true, RecordError: "key"}, want: "it keeps serving on a as long as b has the turn, and rejects the signature of v1"},
 		"b needs no return": {a: leased, b: with(wanted, func(s *Status) { s.RecordError = "key" }), want: returns},
-		"older server":      {a: with(kept, func(s *Status) { s.CommitsEarly = false }), b: wanted},
 		"all are wanted":    {a: wanted, b: wanted},
 	} {
 		expected := map[string]string{}

@@ -72,16 +72,3 @@ func (b *siteBalancers) statuses() map[string]*release.Status {
 	}
 	return statuses
 }
-
-// warning returns a line about the servers that would install without a confirmation, or "".
-func (b *siteBalancers) warning(servers, canaries []string) string {
-	older := slices.DeleteFunc(slices.Clone(servers), func(name string) bool {
-		status, isSelected := b.replies[name].Status, len(canaries) == 0 || slices.Contains(canaries, name)
-		return !isSelected || status == nil || status.CommitsEarly
-	})
-	if len(older) == 0 || len(b.listed)+len(b.departed()) == 0 {
-		return ""
-	}
-	return "warning: " + release.ListNames(older) +
-		": an older agent does not wait for load balancers, so its script may run while it gets requests; upgrade it"
-}

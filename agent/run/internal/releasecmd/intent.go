@@ -2,7 +2,6 @@ package releasecmd
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"serf/agent/internal/release"
@@ -40,15 +39,11 @@ func (i intent) describeChange() string {
 	if len(i.servers) == 1 {
 		servers = "1 server"
 	}
-	isOlder := func(s *release.Status) bool { return !s.CommitsEarly }
 	switch {
 	case i.isCanary:
 		return fmt.Sprintf("install %s only on %s, and commit nothing.", i.version, release.ListNames(i.servers))
 	case i.isRollback && i.wanted == i.version:
 		return fmt.Sprintf("finish the rollback to %s on %s. It is committed, and nothing undoes it.", i.version, servers)
-	case i.isRollback && slices.ContainsFunc(slices.Collect(maps.Values(i.statuses)), isOlder):
-		return fmt.Sprintf("roll back from %s to %s on %s. Because a server has an older agent, this rollback is committed last, and undone if anything fails.",
-			i.wanted, i.version, servers)
 	case i.isRollback:
 		return fmt.Sprintf("roll back from %s to %s on %s. A rollback is committed at its first good server; after that, nothing undoes it.",
 			i.wanted, i.version, servers)
@@ -80,8 +75,6 @@ func (i intent) describeDrains(balancers []string) string {
 			exempt = append(exempt, name+" (down)")
 		case i.goesBack(name):
 			exempt = append(exempt, name+" (going back)")
-		case !i.statuses[name].CommitsEarly:
-			exempt = append(exempt, name+" (older agent)")
 		}
 	}
 	switch names := release.ListNames(balancers); {

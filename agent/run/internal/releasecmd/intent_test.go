@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"serf/agent/run/internal/runtest"
-	"serf/agent/run/internal/wire"
 	"serf/sim/testutil"
 )
 
@@ -54,16 +53,6 @@ func tagBalancer(s *runtest.ReleaseSite, i int, isBroken func() bool) {
 
 func never() bool { return false }
 
-func asOlderAgent(server string) func(*wire.Request, func(*wire.Request) *wire.Reply) *wire.Reply {
-	return func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
-		r := pass(q)
-		if r.Status != nil && q.Member == server {
-			r.Status.CommitsEarly = false
-		}
-		return r
-	}
-}
-
 func TestPlanSaysWhatChanges(t *testing.T) {
 	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
 		const noTag = "no load balancer will confirm drains, because none has the tag lists_http."
@@ -77,11 +66,6 @@ func TestPlanSaysWhatChanges(t *testing.T) {
 		wantPlan(s, s.Release("v2"), "replace v1 with v2 on 2 servers.", noTag)
 		wantPlan(s, s.Release("v1"), "roll back from v2 to v1 on 2 servers."+nothingUndoes, noTag)
 		wantPlan(s, s.Release("v2"), "replace v1 with v2 on 2 servers.", noTag) // a second try
-
-		older := s.Release("v1")
-		older.Intercept = asOlderAgent("n1")
-		wantPlan(s, older, "roll back from v2 to v1 on 2 servers. "+
-			"Because a server has an older agent, this rollback is committed last, and undone if anything fails.", noTag)
 	})
 }
 
@@ -91,9 +75,7 @@ func TestPlanNamesWhoConfirmsDrains(t *testing.T) {
 		tagBalancer(s, 2, never)
 		const confirmed = "each drain must be confirmed by n2, n3"
 		wantPlan(s, s.Release("v1"), "install v1 on 2 servers.", confirmed+".")
-		older := s.Release("v2")
-		older.Intercept = asOlderAgent("n1")
-		wantPlan(s, older, "replace v1 with v2 on 2 servers.", confirmed+", except on n1 (older agent).")
+		wantPlan(s, s.Release("v2"), "replace v1 with v2 on 2 servers.", confirmed+".")
 		s.CancelAfterFirst("v3")
 		wantPlan(s, s.Release("v2"), "install v2 on 2 servers.", confirmed+", except on n0 (going back).")
 

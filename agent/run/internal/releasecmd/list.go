@@ -123,8 +123,6 @@ func (r Release) describeServer(ctx context.Context, c *caller.Caller, name stri
 	var record *release.Record
 	if signed, err := wire.DecodeRecord(raw.Record, r.Service); err == nil {
 		record = signed.ToRecord(raw.Signer)
-		// An older agent has no history, but its record belongs there.
-		answer.Status.History = release.State{Record: record}.HistoryWith(answer.Status.History)
 	}
 	return wire.NewReleaseStatus(name, r.Service, *answer.Status, record), answer.Status
 }

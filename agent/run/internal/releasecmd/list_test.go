@@ -91,11 +91,9 @@ func TestStopCoversTheLatestReleaseOfAnyServer(t *testing.T) {
 		ahead := time.Now().Add(time.Hour).UnixMilli()
 		stop := s.Release("")
 		stop.StopScripts = true
-		reportStatuses(stop, release.Status{Highest: stampAt(1), HasLeases: true}, release.Status{Highest: stampAt(ahead), HasLeases: true}, release.Status{})
+		reportStatuses(stop, release.Status{Highest: stampAt(1)}, release.Status{Highest: stampAt(ahead)}, release.Status{})
 		testutil.WantEqual(s.T, "the exit status", stop.Perform(s.T.Context()).ExitStatus, 0)
-		testutil.WantEqual(s.T, "the notes", stop.Notes, []string{
-			"warning: the older agents on n2 stop only scripts, and no rollout", "No server has reported a release in progress",
-		})
+		testutil.WantEqual(s.T, "the notes", stop.Notes, []string{"No server has reported a release in progress"})
 		for _, h := range s.Hosts {
 			status := s.Send(h.Name, wire.NewQuestion("http", release.Question{Server: h.Name, PassAgeMax: release.AnyAge})).Status
 			testutil.WantEqual(s.T, "the stop on "+h.Name, status.Stopped, stampAt(ahead+1))
@@ -107,7 +105,7 @@ func TestStopAfterTheCommitIsReportedAsTooLate(t *testing.T) {
 	runtest.InReleaseSite(t, 1, func(s *runtest.ReleaseSite) {
 		stop := s.Release("")
 		stop.StopScripts = true
-		status := release.Status{HasLeases: true, Running: &release.Notice{Stamp: stampAt(5), Version: "v5", Signer: "bob"}}
+		status := release.Status{Running: &release.Notice{Stamp: stampAt(5), Version: "v5", Signer: "bob"}}
 		stop.Intercept = func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
 			if q.Step == wire.StepStatus {
 				return &wire.Reply{State: wire.OK, Status: &status}

@@ -155,9 +155,6 @@ func (r *releaser) apply(ctx context.Context, e release.CommandEffects) {
 		for _, line := range r.intent.notes(r.balancers.all()) {
 			r.output.note(line)
 		}
-		if warning := r.balancers.warning(e.Sign.Servers, r.options.Canaries); warning != "" && !e.Sign.IsRollback {
-			r.output.note(warning)
-		}
 		balancers := r.balancers.departed()
 		r.tasks.Go(func() { r.sign(e.Sign.Servers, balancers) })
 	}
@@ -213,7 +210,7 @@ func (r *releaser) reportPreflight(server string, answer *wire.Reply) (obstacle 
 	if !r.options.DryRun || !isSelected || answer.Signer == "" {
 		return ""
 	}
-	p := cmp.Or(answer.Preflight, &wire.Preflight{Warnings: []string{"its older agent does not test its script, its disk and the other servers"}})
+	p := cmp.Or(answer.Preflight, &wire.Preflight{Warnings: []string{"it has not reported its tests"}})
 	if p.IsPending {
 		p.Warnings = []string{"its tests have not ended, as with a hung disk"}
 	}

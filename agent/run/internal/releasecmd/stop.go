@@ -99,10 +99,6 @@ func (s siteStatus) highestMillis(now time.Time) (millis int64) {
 // confirmStop reports what has become of the release that was in progress, in notes and in summary.
 // It returns the last replies of the servers.
 func (r Release) confirmStop(ctx context.Context, before siteStatus, output *releaseOutput, summary *Summary) (after siteStatus) {
-	older := slices.DeleteFunc(slices.Sorted(maps.Keys(before.statuses)), func(name string) bool { return before.statuses[name].HasLeases })
-	if len(older) > 0 {
-		output.note(fmt.Sprintf("warning: the older agents on %s stop only scripts, and no rollout", release.ListNames(older)))
-	}
 	stopped := before.running(time.Now())
 	if stopped == nil {
 		output.note("No server has reported a release in progress")
@@ -163,8 +159,7 @@ func (s siteStatus) addLeftovers(summary *Summary) {
 	}
 	keeps := func(status *release.Status) bool {
 		isAhead := status.Installed.After(wanted.Stamp) && status.Version != wanted.Version
-		// An older server does not report its lease.
-		return isAhead && status.CommitsEarly && !status.Leased && release.CheckVersion(status.Version) == nil
+		return isAhead && !status.Leased && release.CheckVersion(status.Version) == nil
 	}
 	for _, name := range s.names(keeps) {
 		if summary.Keeping == nil {

@@ -170,24 +170,3 @@ func TestPruneEndsTheWaitForABalancer(t *testing.T) {
 		}
 	}
 }
-
-func TestServersThatIgnoreBalancersGetAWarning(t *testing.T) {
-	runtest.InReleaseSite(t, 3, func(s *runtest.ReleaseSite) {
-		warnings := func(c *runtest.ReleaseTrial) (lines []string) {
-			c.Intercept = func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
-				r := pass(q)
-				if r.Status != nil && q.Member == "n1" {
-					r.Status.CommitsEarly = false
-				}
-				return r
-			}
-			wantSuccess(s, c)
-			return slices.DeleteFunc(c.Notes, func(line string) bool { return !strings.Contains(line, "load balancers") })
-		}
-		testutil.WantEqual(s.T, "warnings without the tag", len(warnings(s.DryRun("v1"))), 0)
-		makeBalancer(s, 2, func(bool) string { return "" })
-		want := []string{"warning: n1: an older agent does not wait for load balancers, so its script may run while it gets requests; upgrade it"}
-		testutil.WantEqual(s.T, "warnings of the dry run", warnings(s.DryRun("v1")), want)
-		testutil.WantEqual(s.T, "warnings of the release", warnings(s.Release("v1")), want)
-	})
-}

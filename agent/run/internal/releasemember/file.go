@@ -35,21 +35,19 @@ type storedReleases struct {
 
 // storedService is a release.State.
 type storedService struct {
-	Version   string `json:"version,omitempty"`
-	Stamp     int64  `json:"stamp,omitempty"`
-	Digest    string `json:"digest,omitempty"`
-	Held      bool   `json:"held,omitempty"`
-	KeepsTurn bool   `json:"keeps_turn,omitempty"`
-	Signer    string `json:"signer,omitempty"`
-	Record    []byte `json:"record,omitempty"`
-
-	// Older agents ignore the following, and drop them when they write the file.
+	Version    string         `json:"version,omitempty"`
+	Stamp      int64          `json:"stamp,omitempty"`
+	Digest     string         `json:"digest,omitempty"`
+	Held       bool           `json:"held,omitempty"`
+	KeepsTurn  bool           `json:"keeps_turn,omitempty"`
+	Signer     string         `json:"signer,omitempty"`
+	Record     []byte         `json:"record,omitempty"`
 	Leased     bool           `json:"leased,omitempty"`
 	LeaseDrain int64          `json:"lease_drain,omitempty"` // milliseconds
 	CutOff     int            `json:"cut_off,omitempty"`
 	Earlier    []storedWanted `json:"earlier,omitzero"` // nil if the earlier versions are not known
 
-	// Only older agents write this. It suspends their lease.
+	// WasDown is only read. It ends the lease.
 	WasDown bool `json:"was_down,omitempty"`
 }
 

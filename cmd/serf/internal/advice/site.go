@@ -62,7 +62,7 @@ func (r Release) isWanted() bool { return r.Summary.Committed || r.wanted() == r
 // failedOn returns the servers on which version has just failed.
 func (r Release) failedOn(version string) []string {
 	names := r.servers(func(s run.ReleaseStatus) bool { return s.FailedVersion == version })
-	// A server reports only its last failed check, and an older one none.
+	// A server reports only its last failed check.
 	names = append(names, members(r.Results, func(result run.Result) bool {
 		c := result.Cause
 		hasFailedInstall := c.FailedRevert != "" || result.Outcome == run.Unhealthy
