@@ -48,7 +48,7 @@ func newCalls(cfg *Config) *app.Calls {
 
 // Send sends payload to the application of one member, at most [MessageBytesMax] bytes. It returns
 // when [Config.OnMessage] has returned there, after 10 s at most. Another member that has taken
-// over the address rejects the message, unless it runs an earlier release.
+// over the address rejects the message.
 //
 // If the error matches [ErrNotDelivered], the member has certainly not got the message, so it is
 // safe to send it again or to another member. That is so for [ErrTooLarge], [ErrUnknownMember] and
@@ -103,8 +103,6 @@ func sendError(err error) error {
 		return notDelivered(err)
 	case errors.Is(err, errDials), replied(app.NotDeliveredText + app.BusyText):
 		return notDelivered(ErrBusy)
-	case replied(app.BusyText):
-		return ErrBusy
 	case replied(app.NoReceiverText):
 		return notDelivered(ErrNoReceiver)
 	case replied(app.OtherReceiverText):
@@ -114,8 +112,7 @@ func sendError(err error) error {
 }
 
 // ignoresMessages reports whether a member that has just closed the stream of a message is still
-// running, and has no digests. HashiCorp Serf and the first releases cannot reject a message in
-// another way.
+// running, and has no digests. HashiCorp Serf cannot reject a message in another way.
 func (a *Agent) ignoresMessages(ctx context.Context, member string) bool {
 	m := views.Find(a.View(), member)
 	if m == nil {
@@ -135,15 +132,15 @@ func (l *loop) onMessage(m *membership.ApplicationMessage) {
 	reply, open := l.accepted[m.Exchange]
 	r := response{message: m}
 	switch {
-	case m.To != 0 && m.To != eventbus.ReceiverID(l.agent.name):
-		r = response{body: app.Rejection(app.OtherReceiverText)}
-	case !calls.HasReceiver() && m.To != 0:
-		r = response{body: app.Rejection(app.NoReceiverText)}
-	case !calls.HasReceiver():
-		return // earlier releases expect a closed stream
-	case m.Exchange == 0:
-		calls.Receive(context.Background(), m)
+	case m.Exchange == 0: // a broadcast
+		if calls.HasReceiver() {
+			calls.Receive(context.Background(), m)
+		}
 		return
+	case m.To != eventbus.ReceiverID(l.agent.name):
+		r = response{body: app.Rejection(app.OtherReceiverText)}
+	case !calls.HasReceiver():
+		r = response{body: app.Rejection(app.NoReceiverText)}
 	}
 	if open {
 		delete(l.accepted, m.Exchange)

@@ -21,8 +21,7 @@ const queryDatagram = "_serf_datagram"
 var noMember = [][]byte{appendNodeFilter(nil, []string{""})}
 
 const (
-	// MessageBytesMax is the maximum length of an application's message to one member. Release
-	// 557528d limits the encoded message to this length, and logs an error for a longer one.
+	// MessageBytesMax is the maximum length of an application's message to one member.
 	MessageBytesMax = 1 << 20
 	// BroadcastBytesMax is the maximum length of an application's message to all members. It leaves
 	// enough space in a packet for the longest usual name and for encryption.
@@ -36,15 +35,10 @@ var ErrNotApplication = errors.New("not a message of an application")
 var ErrOtherReceiver = errors.New("message is for a former member at this address")
 
 // ReceiverID returns the ID of messages for the named member. It is a hash, so that the room in a
-// packet does not depend on the name. Earlier releases send the ID 0, which any member accepts.
+// packet does not depend on the name.
 //
 // A new member may have the address of a former one, and must not get the messages for that member.
 func ReceiverID(name string) uint32 { return max(1, crc32.ChecksumIEEE([]byte(name))) }
-
-// AppendDirect is like AppendDirectTo, for any member that receives the message.
-func (q *Queries) AppendDirect(dst, payload []byte) ([]byte, error) {
-	return q.AppendDirectTo(dst, 0, payload)
-}
 
 // AppendDirectTo appends a message of the local application for the member with a ReceiverID. It
 // must be sent over a stream. It returns ErrTooLarge if payload is longer than MessageBytesMax.
@@ -61,9 +55,6 @@ func (q *Queries) appendUnicast(dst []byte, name string, to uint32, payload []by
 	m.Name, m.Flags, m.ID = []byte(name), FlagNoBroadcast, to
 	return AppendQuery(dst, &m)
 }
-
-// Datagram is like DatagramTo, for any member that receives the message.
-func (q *Queries) Datagram(payload []byte) ([]byte, error) { return q.DatagramTo(0, payload) }
 
 // DatagramTo returns a message with payload for the member with a ReceiverID, which the caller must
 // send in a packet. It is valid until the next query. It returns ErrTooLarge if the message does
@@ -86,7 +77,7 @@ func (q *Queries) applicationMessage(payload []byte, ltime uint64) QueryMessage 
 	}
 }
 
-// DecodeDirect decodes a message that was created by AppendDirect and received over a stream. The
+// DecodeDirect decodes a message that was created by AppendDirectTo and received over a stream. The
 // payload is a part of b. It returns ErrNotApplication for other queries, and a *DecodeError.
 func DecodeDirect(b []byte) (from string, payload []byte, err error) {
 	m, err := DecodeQuery(b)

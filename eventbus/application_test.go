@@ -8,14 +8,14 @@ import (
 
 func TestMessagesForOneMemberAreNotQueries(t *testing.T) {
 	q := newQueries(t)
-	for to, want := range map[uint32]error{0: nil, ReceiverID("n00000"): nil, ReceiverID(""): ErrOtherReceiver} {
+	for to, want := range map[uint32]error{0: ErrOtherReceiver, ReceiverID("n00000"): nil, ReceiverID(""): ErrOtherReceiver} {
 		b, _ := q.DatagramTo(to, []byte("x"))
 		r, err := q.Receive(start, b, nil)
 		wantError(t, "datagram", err, want)
 		testutil.Want(t, "delivered", r.Datagram && string(r.Event.Payload) == "x" && !r.Rebroadcast, want == nil)
 	}
 	run := q.RunQuery()
-	direct, _ := q.AppendDirect(nil, nil)
+	direct, _ := q.AppendDirectTo(nil, 1, nil)
 	for message, want := range map[string]bool{string(AppendQuery(nil, &run)): true, string(direct): false, string(AppendQuery(nil, &run)[:90]): false} {
 		_, ok := DecodeRunQuery([]byte(message))
 		testutil.Want(t, "is a run", ok, want)
@@ -41,6 +41,6 @@ func TestBroadcastIsDeliveredOnceToOtherApplications(t *testing.T) {
 	}
 	_, err := sender.Broadcast(make([]byte, BroadcastBytesMax+1), random())
 	wantError(t, "long broadcast", err, ErrTooLarge)
-	_, err = sender.AppendDirect(nil, make([]byte, MessageBytesMax+1))
+	_, err = sender.AppendDirectTo(nil, 1, make([]byte, MessageBytesMax+1))
 	wantError(t, "long message", err, ErrTooLarge)
 }

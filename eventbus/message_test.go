@@ -250,7 +250,7 @@ func TestRelayDestinationNeedsAValidAddress(t *testing.T) {
 }
 
 func TestTruncatedMessagesAreErrors(t *testing.T) {
-	direct, _ := newQueries(t).AppendDirect(nil, []byte("payload"))
+	direct, _ := newQueries(t).AppendDirectTo(nil, 1, []byte("payload"))
 	_, _, err := DecodeDirect(direct[:len(direct)-1])
 	testutil.Want(t, "direct message", errors.As(err, new(*DecodeError)), true)
 	u := newUser(t)

@@ -8,8 +8,7 @@ import (
 	"serf/swim"
 )
 
-// Errors that the sender of a direct message receives. Earlier releases also send BusyText alone,
-// which does not prove that the message was not delivered.
+// Errors that the sender of a direct message receives.
 const (
 	NotDeliveredText = "not delivered: "
 

@@ -38,8 +38,8 @@ type batch struct {
 	lostAge time.Duration
 }
 
-// lostAgeOffset is added to the lostAge of a greeting, which is sent in place of last. Earlier
-// releases send only 0 and 1 there, and take all other values for 1.
+// lostAgeOffset is added to the lostAge of a greeting, which is sent in place of last. There,
+// 0 and 1 mean false and true.
 const lostAgeOffset = 2
 
 func (b *batch) append(dst []byte) []byte {

@@ -220,18 +220,6 @@ func TestNewMemberMissesOnlyUpdatesOfItsUptime(t *testing.T) {
 	}
 }
 
-// The greetings of earlier releases have only the age of the sender.
-func TestGreetingOfAnEarlierReleaseShowsAGap(t *testing.T) {
-	greeting := appendVarints([]byte{KindBatch}, 1, 7, 7, 7, uint64(time.Minute), 1)
-	for uptime, want := range map[time.Duration]bool{time.Second: false, time.Hour: true} {
-		missed := false
-		_, err := new(Receiver).Receive(uptime, "sender", greeting, func(gap bool, _ [][]byte) bool { missed = gap; return true })
-		if err != nil || missed != want {
-			t.Errorf("after an uptime of %v: missed is %v; %v", uptime, missed, err)
-		}
-	}
-}
-
 func FuzzDatagrams(f *testing.F) {
 	f.Add(append((&batch{session: 1, to: 2, last: true}).append(nil), 0, 1, 'x')[1:])
 	f.Add((&ack{session: 1, next: 1}).append(nil)[1:])

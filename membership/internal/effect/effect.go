@@ -183,8 +183,7 @@ type ApplicationMessage struct {
 	// Exchange is the stream of a Send, or 0 for a Broadcast. The driver must reply to the stream
 	// with swim.AppendUserReply or swim.AppendErrorMessage.
 	Exchange swim.Exchange
-	// To is the eventbus.ReceiverID of a Send, or 0 if the sender is an earlier release. The driver
-	// must reject a message for another member.
+	// To is the eventbus.ReceiverID of a Send. The driver must reject a message for another member.
 	To uint32
 }
 
