@@ -17,8 +17,8 @@ import (
 func newWatchedSite(t *testing.T) (_ *site, awaitReport func(problem string)) {
 	var latest atomic.Pointer[[2]string]
 	s := newSite(t, func(c *rpc.ServerConfig) {
-		c.ReportRender = func(_ context.Context, file, problem string) error {
-			latest.Store(&[2]string{file, problem})
+		c.TakeRenderReport = func(_ context.Context, _ rpc.RenderClient, r rpc.RenderReport) error {
+			latest.Store(&[2]string{r.File, r.Problem})
 			return nil
 		}
 	})
@@ -58,7 +58,7 @@ func TestAgentLearnsWhetherTheFileIsCurrent(t *testing.T) {
 	awaitReport("")
 }
 
-func TestOlderAgentGetsOneReport(t *testing.T) {
+func TestHashiCorpSerfGetsOneReport(t *testing.T) {
 	s := newSite(t)
 	s.start()
 	accepted := func() uint64 {

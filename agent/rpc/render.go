@@ -13,7 +13,7 @@ type RenderReport struct {
 	File, Problem string
 	// Lists has the services that the template uses, by name.
 	Lists map[string]RenderedList `codec:",omitempty"`
-	// HasLists is false in the reports of older commands, which cannot confirm a drain.
+	// HasLists is false if the client cannot confirm a drain.
 	HasLists bool `codec:",omitempty"`
 }
 
@@ -44,10 +44,6 @@ type RenderClient struct {
 
 // runReportRender passes on a report of "serf render". HashiCorp Serf does not know this command.
 func (c *conn) runReportRender(seq uint64, q RenderReport) error {
-	cfg := &c.server.cfg
-	if cfg.TakeRenderReport == nil {
-		return c.reply(seq, errorText(cfg.ReportRender(c.ctx, q.File, q.Problem)))
-	}
 	if c.reporter == nil {
 		// The kernel no longer knows the user of a client that has exited after its last report.
 		c.reporter = new(clientProcess(c.net))
@@ -57,16 +53,11 @@ func (c *conn) runReportRender(seq uint64, q RenderReport) error {
 		IsOperator: c.grant.Role() >= auth.Operator, IsOwner: p.known && control.IsOwner(p.uid),
 		token: c.grant.Name, user: process{known: p.known, uid: p.uid},
 	}
-	return c.reply(seq, errorText(cfg.TakeRenderReport(c.ctx, from, q)))
+	return c.reply(seq, errorText(c.server.cfg.TakeRenderReport(c.ctx, from, q)))
 }
 
-// ReportRender is [Client.SendRenderReport] for a report without lists.
-func (c *Client) ReportRender(ctx context.Context, file, problem string) error {
-	return c.SendRenderReport(ctx, RenderReport{File: file, Problem: problem})
-}
-
-// SendRenderReport calls [ServerConfig.TakeRenderReport] of the agent, for "serf render". Older
-// agents ignore the lists, or reject the call as an unsupported command and close the connection.
+// SendRenderReport calls [ServerConfig.TakeRenderReport] of the agent, for "serf render". HashiCorp
+// Serf rejects the call as an unsupported command and closes the connection.
 func (c *Client) SendRenderReport(ctx context.Context, r RenderReport) error {
 	return c.do(ctx, request{command: "report-render", body: encode(r)})
 }

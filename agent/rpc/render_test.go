@@ -51,7 +51,7 @@ func TestOnlyTheRoleOperatorReportsAsOperator(t *testing.T) {
 			_, addr := startServer(t, &fakeBackend{}, cfg)
 			c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: token, Timeout: hangTimeout})
 			testutil.Require(t, err)
-			err = c.ReportRender(t.Context(), "/web", "")
+			err = c.SendRenderReport(t.Context(), RenderReport{File: "/web"})
 			c.Close()
 			client := fmt.Sprintf("the role %v with the token %q", role, token)
 			testutil.Want(t, client+" may report", err == nil, role >= auth.Read)

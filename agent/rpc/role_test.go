@@ -94,10 +94,10 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 	}
 	for role := auth.Read; role <= auth.Operator; role++ {
 		_, addr := startServer(t, &fakeBackend{}, ServerConfig{Tokens: tokenWithRole(t, role-1), Doctor: new(doctor.Doctor),
-			RelayRun:     func(context.Context, string, []byte) []byte { return nil },
-			ReportRender: func(context.Context, string, string) error { return nil },
-			LastFailure:  func(string) (agent.Failure, bool) { return agent.Failure{}, false },
-			RecentEvents: func() []agent.RecentEvent { return nil }, RatedView: func() agent.RatedView { return agent.RatedView{} }})
+			RelayRun:         func(context.Context, string, []byte) []byte { return nil },
+			TakeRenderReport: func(context.Context, RenderClient, RenderReport) error { return nil },
+			LastFailure:      func(string) (agent.Failure, bool) { return agent.Failure{}, false },
+			RecentEvents:     func() []agent.RecentEvent { return nil }, RatedView: func() agent.RatedView { return agent.RatedView{} }})
 		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken, Timeout: hangTimeout})
 		if err != nil {
 			t.Fatal(err)

@@ -65,12 +65,9 @@ type ServerConfig struct {
 	// RelayRun executes the command relay-run, which "serf run" uses; nil means that it is not
 	// supported. It is called concurrently.
 	RelayRun func(ctx context.Context, member string, request []byte) []byte
-	// ReportRender executes the command report-render, with which "serf render" reports whether its
-	// file is current; nil means that it is not supported. All calls of one client have the same
+	// TakeRenderReport executes the command report-render, with which "serf render" reports whether
+	// its file is current; nil means that it is not supported. All calls of one client have the same
 	// context, which ends with its connection. It is called concurrently.
-	ReportRender func(connection context.Context, file, problem string) error
-	// TakeRenderReport, if set, is called instead of ReportRender, with the whole report and its
-	// sender.
 	TakeRenderReport func(connection context.Context, from RenderClient, r RenderReport) error
 	// OnGarbage, if set, is called after each request of more than 128 KiB, like
 	// [agent.Config.OnGarbage].
@@ -181,7 +178,7 @@ func (s *Server) supports(command string) bool {
 	case "relay-run":
 		return s.cfg.RelayRun != nil
 	case "report-render":
-		return s.cfg.ReportRender != nil || s.cfg.TakeRenderReport != nil
+		return s.cfg.TakeRenderReport != nil
 	case "members-strict":
 		return s.cfg.RatedView != nil
 	}

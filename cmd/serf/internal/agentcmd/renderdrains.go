@@ -17,8 +17,8 @@ import (
 // server back since its last one.
 const drainReportAgeMax = 3 * time.Second
 
-// noOtherServer is part of the cause if a drain would empty a list. wire.CauseOf reads it, also
-// in older commands, so it must not be reworded.
+// noOtherServer is part of the cause if a drain would empty a list. wire.CauseOf reads it on
+// other hosts, so it must not be reworded.
 const noOtherServer = "has no other working server"
 
 const mayOnlyRead = "may only read; run it as root on the agent's host, or give it the role operator"
@@ -79,7 +79,7 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 	case r.isGone(now) || now.Sub(r.at) > drainReportAgeMax:
 		return fmt.Errorf("the serf render of %s has exited or is frozen; start that command again, or reload the agent if that file is retired", file)
 	case !r.HasLists:
-		return fmt.Errorf("the serf render of %s is an older version; start that command again after the upgrade", file)
+		return fmt.Errorf("the reports on %s have no lists; keep that file with serf render, or correct the tag", file)
 	case !hasList:
 		return fmt.Errorf("%s has no list of the service %q; correct the tag", file, service)
 	case slices.Contains(l.Drained, member), isKept && mayKeep:

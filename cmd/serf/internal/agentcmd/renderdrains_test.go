@@ -51,7 +51,7 @@ func TestDrainIsConfirmedOrItsCauseNamed(t *testing.T) {
 			{"stale.conf", "http", "web1", false, ""},
 			{"stale.conf", "http", "web3", false, "is stale (cannot reload);"},
 			{"stale.conf", "http", "", false, "is stale (cannot reload);"},
-			{"old.conf", "http", "", false, "older version"},
+			{"old.conf", "http", "", false, "have no lists"},
 			{"read.conf", "http", "web1", false, "may only read"},
 		} {
 			wantConfirmation(t, f.confirmDrain(c.file, c.service, c.member, c.member != "", c.mayKeep), c.cause)

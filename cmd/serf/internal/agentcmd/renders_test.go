@@ -14,7 +14,7 @@ import (
 	"serf/sim/testutil"
 )
 
-// report takes a report without lists, as older commands send it.
+// report takes a report without lists.
 func (f *renderedFiles) report(connection context.Context, file, problem string) error {
 	return f.take(connection, rpc.RenderClient{}, rpc.RenderReport{File: file, Problem: problem})
 }
