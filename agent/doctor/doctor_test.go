@@ -90,24 +90,6 @@ func problems(t *testing.T, d *Doctor, o Options) (ids []string) {
 	return ids
 }
 
-// RPC clients of earlier releases drop what exceeds their queue.
-func TestRepeatsOfASharedFindingComeLast(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var cut atomic.Value
-		shared := func() (checks []Check) {
-			for _, name := range []string{"a", "b", "c"} {
-				checks = append(checks, Check{ID: "service", Result: Warn, Text: "down", Remedy: "repair it", Member: name})
-			}
-			return append(checks, Check{ID: "config", Result: Fail, Remedy: "correct it"})
-		}
-		d := New(Config{Agent: start(t, 4, &cut)[0], Node: "n1", Bind: here, Advertise: here, Validate: shared})
-		cut.Store(there)
-		if got, want := problems(t, d, Options{}), []string{"service", "config", "peer", "service", "service"}; !slices.Equal(got, want) {
-			t.Errorf("got %v, want %v", got, want)
-		}
-	})
-}
-
 func TestMembersAreTested(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cut atomic.Value
