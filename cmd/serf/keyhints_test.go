@@ -47,21 +47,6 @@ func TestRotationWarnsIfTheAgentCannotCheck(t *testing.T) {
 	}
 }
 
-func TestRotationWarnsOfAnEarlierRelease(t *testing.T) {
-	for build, warns := range map[string]bool{
-		"0.11.0-dev.20260102+gabcdef0": true, "0.11.0-dev.20260102030405+gabcdef0": false,
-		version: false, "1.0.0-dev.20270102030405+gabcdef0": false, "1.0.0": false, "": false,
-	} {
-		cfg := withView(agent.ViewJoined)
-		cfg.Build = build
-		addr := serveBackend(t, &keyResults{result: agent.KeyResult{NumNodes: 2}}, cfg)
-		_, got, status := runOn(addr, false, "keys", "-rotate="+keyForAll)
-		if status != 0 || strings.Contains(got, doubtWarning+earlierDoubt) != warns {
-			t.Errorf("%q: exit status %d, printed %q", build, status, got)
-		}
-	}
-}
-
 // stepResults is a cluster of three with an old key, in which web3 acks no ping. Operations without
 // an entry in results succeed, but the old key remains.
 type stepResults struct {

@@ -7,10 +7,8 @@ import (
 	"maps"
 	"os"
 	"os/signal"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 
 	"serf/agent/rpc"
@@ -166,16 +164,9 @@ func (k *keyRun) reportRotation(n int) error {
 
 const (
 	lockedOut      = "failed members would be locked out"
-	uncheckedDoubt = "it runs HashiCorp Serf or an early release, and cannot check whether it is cut off, " +
+	uncheckedDoubt = "it runs HashiCorp Serf, and cannot check whether it is cut off, " +
 		"or whether other agents know failed members"
-	earlierDoubt = "it runs an earlier release, and cannot check whether other agents know failed members"
 )
-
-// earlierVersion matches the versions of the agents that do not ask other members which ones have
-// failed. Nothing else in their replies shows that. Later versions have a time after the date.
-var earlierVersion = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^0\.11\.0-dev(\.\d{8}\+g\w+)?$`)
-})
 
 // checkNoFailedMember returns an error if a member is failed. risk says what that means for it. A
 // forced rotation only notes them, and the members that do not respond.
@@ -185,10 +176,8 @@ func (k *keyRun) checkNoFailedMember(risk string) error {
 		return rotationFailure("%v", err)
 	}
 	view := stats["view"] // HashiCorp Serf lacks it
-	if build := stats["rpc"]["build"]; view == nil {
+	if view == nil {
 		k.doubt = uncheckedDoubt
-	} else if build != version && earlierVersion().MatchString(build) {
-		k.doubt = earlierDoubt
 	}
 	if k.partial {
 		k.silent = withNames(k.silent, k.silentMembers()...)
