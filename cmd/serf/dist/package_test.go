@@ -162,13 +162,6 @@ func givesNoSecrets(h *host) {
 	const overTCP = "setpriv --init-groups --regid=1 --reuid="
 	h.run("serf keys -list -force; " + overTCP + "_serf serf keys -list -force; " + overTCP + "bob serf members")
 	h.wants(h.run("! "+overTCP+"bob serf keys -list -force"), "Permission denied")
-
-	// An upgrade from a version without this restriction does not add it.
-	h.run(`echo '{"snapshot_path": "/var/lib/serf/snapshot"}' >/usr/lib/serf/defaults.json; systemctl restart serf`)
-	h.wants(h.run(install), "00-rpc.conf")
-	h.run(overTCP + "bob serf keys -list -force")
-	h.run("rm /etc/systemd/system/serf.service.d/00-rpc.conf; systemctl daemon-reload; systemctl restart serf")
-	h.run("! " + overTCP + "bob serf keys -list -force")
 }
 
 func keepsLocalChanges(h *host) {
@@ -249,18 +242,6 @@ func TestUnitRestartsReplacementButNotReplacedHost(t *testing.T) {
 	h.wants(h.run("systemctl show --property=ExecMainStatus,NRestarts serf"), "ExecMainStatus=78", "NRestarts=0")
 	h.run("systemctl restart third")
 	awaitWeb("127.0.0.6")
-}
-
-// The first two packages have only the day in their version. The third is the last before 1.0.0.
-func TestPackageIsNewerThanEarlierReleases(t *testing.T) {
-	for _, earlier := range []string{
-		"0.11.0~dev.20261226+gd4241bfd", "0.11.0~dev.20261226+g5eaf7993", "0.11.0~dev.20270103162023+g918c064d",
-	} {
-		const compare = `v=$(dpkg-deb --field "$0" Version); echo "$v"; dpkg --compare-versions "$v" gt "$1"`
-		if out, err := exec.Command("sh", "-ec", compare, packageFile(t), earlier).CombinedOutput(); err != nil {
-			t.Errorf("got version %s (%v), want one above %s", out, err, earlier)
-		}
-	}
 }
 
 func TestFirstInstallationRespectsStatoverride(t *testing.T) {

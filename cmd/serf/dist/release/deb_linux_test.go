@@ -64,7 +64,7 @@ func TestAptDoesNotReplaceThePackageWithHashiCorpSerf(t *testing.T) {
 		change, offered string
 		replaced        bool
 	}{
-		{"true", "0.11.0-1 0.12.0-1 0.11.0~dev.20270103162023+g918c064d", false},
+		{"true", "0.11.0-1 0.12.0-1", false},
 		{"true", "1.0.0", true},
 		{"git tag source/v1.0.0", "0.11.0-1 0.12.0-1 1.0.0~dev.20990102030405+gabcdef0", false},
 	} {

@@ -45,8 +45,7 @@ def require_valid(handler: Handler, files: Files, user: str) -> None:
         raise Stop(f"The handler with install-archive needs {handler.path}. Add it to serf_files.")
     if user != "root" and not re.search("sudo|doas", handler.wrapper):
         raise Stop("install-archive needs root. Use sudo, or a drop-in with User=root.")
-    # The script of an earlier package lacks the flag.
-    if handler.path in files.wanted and b"--check" in host.read(TRIAL + SCRIPT):
+    if handler.path in files.wanted:
         # The script also accepts a file of the user that runs it, as with sudo -u.
         if re.search(r"\b(runuser|setpriv|su)\b|\s(-\w*u|--user)", handler.wrapper):
             os.chown(TRIAL + handler.path, 0, 0)

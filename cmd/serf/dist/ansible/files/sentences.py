@@ -1,6 +1,7 @@
 """The parts of serf's messages that the playbook must match, because no ID tells them apart.
 
-The playbook also serves earlier packages. So if a message changes, match both of its forms.
+During an upgrade, the playbook also reads the messages of the last release. So if one changes,
+match both of its forms until the next release.
 sim/real/playbook/sentences_test.go fails if the program no longer has one of these texts.
 """
 LIST_IS_CURRENT = "serf render keeps "
