@@ -55,21 +55,21 @@ func TestUploadContinuesIfOffersOvertakeItsReply(t *testing.T) {
 	testutil.Want(t, "uploads before the next ack", s.Env.Stats.Fetches, 2)
 }
 
-// earlierReply is the reply of R15 to an upload, which it takes for a request without sums.
-const earlierReply = "\x40\x88\xa9AfterHash\x00\xaaAfterLTime\x00\xa6Events\x90\xa4From\x00" +
+// emptyReply is a reply to an upload that confirms no event.
+const emptyReply = "\x40\x88\xa9AfterHash\x00\xaaAfterLTime\x00\xa6Events\x90\xa4From\x00" +
 	"\xa4Node\xa0\xa4Sums\xa0\xa4Time\xcf\x00\x00\x01\xa2\xd5\x00\x00\x00\xa5Width\x00"
 
 func TestUnconfirmedUploadGoesToTheNextPeer(t *testing.T) {
 	leaving := newScene(2)
 	leaving.Env.SetState(env.Leaving)
 	for name, fail := range map[string]func(scene){
-		"refused":         func(s scene) { s.finish(nil, errRefused) },
-		"hung":            func(scene) {},
-		"malformed":       func(s scene) { s.finish([]byte{64, 0xc1}, nil) },
-		"earlier release": func(s scene) { s.finish([]byte(earlierReply), nil) },
-		"not joined":      func(s scene) { s.finish(newUnsynced(2).replyTo(s), nil) },
-		"leaving":         func(s scene) { s.finish(leaving.replyTo(s), nil) },
-		"another event":   func(s scene) { s.finish(s.partUpTo(keyAt(9)), nil) },
+		"refused":       func(s scene) { s.finish(nil, errRefused) },
+		"hung":          func(scene) {},
+		"malformed":     func(s scene) { s.finish([]byte{64, 0xc1}, nil) },
+		"empty":         func(s scene) { s.finish([]byte(emptyReply), nil) },
+		"not joined":    func(s scene) { s.finish(newUnsynced(2).replyTo(s), nil) },
+		"leaving":       func(s scene) { s.finish(leaving.replyTo(s), nil) },
+		"another event": func(s scene) { s.finish(s.partUpTo(keyAt(9)), nil) },
 	} {
 		s := uploading(t, 3)
 		fail(s)
@@ -81,11 +81,11 @@ func TestUnconfirmedUploadGoesToTheNextPeer(t *testing.T) {
 	}
 }
 
-func TestUploadsBecomeRareAmongEarlierReleases(t *testing.T) {
+func TestUploadsBecomeRareIfNoPeerConfirmsThem(t *testing.T) {
 	s := uploading(t, 1)
 	for range 63 {
 		if s.rp.IsFetch(s.Node.Exchange) {
-			s.finish([]byte(earlierReply), nil)
+			s.finish([]byte(emptyReply), nil)
 		}
 		s.ackUnknown(1)
 	}
@@ -129,7 +129,7 @@ func TestUploadBeforeThePeersHistoryIsReported(t *testing.T) {
 // only if the request has lost the earlier ones, so the sender has a single event.
 func FuzzUpload(f *testing.F) {
 	upload := uploading(f, 1).Node.Sent
-	for _, b := range [][]byte{upload, upload[:len(upload)/2], uploading(f, 4).Node.Sent, []byte(earlierReply)} {
+	for _, b := range [][]byte{upload, upload[:len(upload)/2], uploading(f, 4).Node.Sent, []byte(emptyReply)} {
 		f.Add(b[1:])
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
@@ -153,7 +153,7 @@ func FuzzUploadReply(f *testing.F) {
 	s := uploading(f, 6)
 	f.Add(newScene(2).replyTo(s))
 	f.Add(s.partUpTo(s.Events.Unconfirmed(6)[5]))
-	f.Add([]byte(earlierReply))
+	f.Add([]byte(emptyReply))
 	f.Fuzz(func(t *testing.T, reply []byte) {
 		s := uploading(t, 6)
 		s.finish(reply, nil)

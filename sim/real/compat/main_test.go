@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"testing"
 
 	"serf/sim/real/process"
@@ -57,16 +56,6 @@ func build(commit, dir string) (string, error) {
 		return "", fmt.Errorf("build commit %q: %w\n%s", commit, err, out)
 	}
 	return filepath.Join(dir, "bin", "serf"), nil
-}
-
-func TestLastUntaggedReleaseIsThatOfTheManual(t *testing.T) {
-	page, err := os.ReadFile(root + "/docs/reference/upgrade.md")
-	testutil.Require(t, err)
-	newest := regexp.MustCompile("\\| `([0-9a-f]{7,})` \\|").FindSubmatch(page)
-	if newest == nil {
-		t.Fatal("docs/reference/upgrade.md has no table of commits")
-	}
-	testutil.Want(t, "lastUntagged", lastUntagged, string(newest[1]))
 }
 
 func TestLastReleaseFollowsTheTags(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// lastUntagged is the last release before 1.0.0, in the first row of the table in
-// docs/reference/upgrade.md. Later releases have tags.
-const lastUntagged = "a038d6ae"
+// lastUntagged is the build from which 1.0.0 can be reached in a rolling upgrade. Later releases
+// have tags.
+const lastUntagged = "0a186d40"
 
 // wrongResults has, by release and test, the entries that the working tree corrects. Any other
 // difference is a break. A release is named as lastRelease returns it, such as "source/v1.0.0".

@@ -12,7 +12,7 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestOlderAgentsStopAReleaseOnlyAsServers(t *testing.T) {
+func TestAgentsWithoutAHandlerStopAReleaseOnlyAsServers(t *testing.T) {
 	t.Parallel()
 	dir, c := t.TempDir(), process.NewCluster(t)
 	setup := exec.Command("sh", "-ec", `ssh-keygen -q -t ed25519 -N '' -f key; echo "ci $(cat key.pub)" >allowed`)
@@ -36,7 +36,7 @@ func TestOlderAgentsStopAReleaseOnlyAsServers(t *testing.T) {
 		}
 	}
 
-	release(3, 1, `(?s)(unsupported +(earlier|hashicorp) .*){2}Nothing was started.*start this version of serf`)
+	release(3, 1, `(?s)(unsupported +(earlier|hashicorp) .*){2}Nothing was started.*start this program's agent`)
 	for _, a := range older {
 		a.MustRun(t, "tags", "-delete=port_http")
 	}

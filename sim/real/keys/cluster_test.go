@@ -15,10 +15,7 @@ import (
 	"serf/sim/testutil"
 )
 
-var (
-	pairs    = flag.Int("pairs", 10, "number of pairs of concurrent commands")
-	releases = flag.String("releases", "", "paths of the programs of earlier releases, separated by commas")
-)
+var pairs = flag.Int("pairs", 10, "number of pairs of concurrent commands")
 
 func TestConcurrentCommandsDoNotSplitTheCluster(t *testing.T) {
 	s := newSite(t, 4)
@@ -93,12 +90,10 @@ func TestManyKeysDoNotCrashHashiCorpSerf(t *testing.T) {
 func TestCommandsWorkOnEveryHostOfAMixedCluster(t *testing.T) {
 	s := newSite(t, 2)
 	gone := s.Agents[1]
-	for _, path := range append(strings.FieldsFunc(*releases, func(r rune) bool { return r == ',' }), process.Theirs) {
-		a := s.Add(path)
-		testutil.WriteFile(t, s.keyringFile(a), fmt.Sprintf("[%q]", s.key))
-		a.Args = append(a.Args, "-keyring-file="+s.keyringFile(a))
-		s.Join(a)
-	}
+	a := s.Add(process.Theirs)
+	testutil.WriteFile(t, s.keyringFile(a), fmt.Sprintf("[%q]", s.key))
+	a.Args = append(a.Args, "-keyring-file="+s.keyringFile(a))
+	s.Join(a)
 	s.AwaitAgreement()
 	gone.MustRun(t, "leave")
 	_, err := gone.Wait(process.Timeout)

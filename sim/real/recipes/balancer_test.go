@@ -233,26 +233,3 @@ func testHAProxyByDNS(s *site) {
 	webs[1].sh(`sed -i 's|root|location = /healthz { return 503; } &|' /etc/nginx/sites-available/default; service nginx reload`)
 	tr.awaitServers("web1")
 }
-
-// The manual of earlier releases kept the list of nginx with a script, and users still have it.
-func testEarlierScript(s *site) {
-	webs, lb := s.newWebServers(3), s.newHost("lb")
-	lb.copy("testdata/update-upstream", "/usr/local/bin/update-upstream")
-	lb.write("/etc/serf/upstream.json",
-		`{"event_handlers": ["member-join,member-leave,member-failed,member-update,member-reap=/usr/local/bin/update-upstream"]}`)
-	lb.sh("service nginx start")
-	lb.write("/etc/nginx/sites-available/default", s.printed(nginxRecipe, "# Only WebSockets"))
-	s.start(webs)
-	tr := s.startTraffic(lb, allServers)
-	webs[2].sh("serf tags -set drain_http=disk")
-	tr.awaitServers("web1 web2")
-
-	// A server without an agent stays while it works.
-	const cronJob = "flock -o /run/upstream.lock update-upstream once"
-	webs[1].Kill()
-	lb.await("serf members -status=failed -columns=name", "^web2\n$")
-	lb.expect(cronJob+" >&2; grep -c server /etc/nginx/conf.d/upstream.conf", 0, "^2\n$")
-	webs[1].setHealthy(false)
-	lb.sh(cronJob)
-	tr.awaitServers("web1")
-}

@@ -89,58 +89,6 @@ func (w *wholeSite) boot(h *host) {
 	h.MustStart(w)
 }
 
-// The script that sites have pasted from an earlier manual works, and these sites can switch.
-func testPastedInstallScript(s *site) {
-	w := s.startWholeSite()
-	s.blocks = append(s.blocks, readPage(s.T, "testdata/earlier-deploys.md")...)
-	for _, h := range w.webs {
-		h.sh("rm -r /etc/serf/apps")
-		s.switchScript(h, s.heading, "install-http")
-	}
-	web1 := w.webs[0]
-	web1.expect("echo ../releases | install-http", 1, "invalid version")
-	web1.sh("cd /srv/releases; for n in 1 2 3 4 5; do mkdir old$n; touch -d 200$n-01-01 old$n; done")
-	before := web1.read("/run/nginx.pid")
-	w.release("v1.2.3", 0, "Released v1.2.3 on 3 of 3 servers")
-	w.awaitRelease("v1.2.3", allServers)
-	if web1.read("/run/nginx.pid") == before {
-		s.Error("nginx was not restarted")
-	}
-
-	w.release("missing", 2, `failed +web1 .*reverted to v1.2.3`, "curl: ")
-	w.awaitRelease("v1.2.3", allServers)
-	web1.expect("ls -A /srv/releases | xargs", 0, "^old3 old4 old5 v1.2.2 v1.2.3\n$")
-
-	// An archive with a top folder is rejected. The corrected one has the user and the mode of CI.
-	w.stopClients()
-	w.ci.sh("tar -czf /srv/v4.tar.gz v2")
-	web1.expect("echo v4 | install-http", 1, "the archive has no index.html")
-	web1.expect("readlink /srv/current", 0, "/v1.2.3\n")
-	w.ci.sh("chmod 700 v2; tar -czf /srv/v4.tar.gz --owner=1234 -C v2 .")
-	web1.expect("echo v4 | install-http; stat -Lc '%U %a' /srv/current /srv/current/healthz", 0, "^root 755\nroot 644\n$")
-
-	// If /srv/current is a folder, the script cannot switch it, and must not report success.
-	web1.sh("rm /srv/current; cp -r /srv/releases/v1.2.3 /srv/current")
-	web1.expect("echo v1.2.2 | install-http", 1)
-
-	// One server switches. v1.2.2 has no archive, so the new script must find the old one's folder.
-	web1.sh("rm -r /srv/current; echo v1.2.3 | install-http; rm /usr/local/bin/install-http")
-	s.switchScript(web1, deployRecipe, installScript)
-	w.startClients(allServers)
-	w.release("v1.2.2", 0, "Released v1.2.2 on 3 of 3 servers")
-	w.awaitRelease("v1.2.2", allServers)
-	w.stopClients()
-	web1.expect("echo v3 | "+installScript+" http; ls /srv/releases | xargs", 0, "^old5 v1.2.2 v1.2.3 v3 v4\n$")
-}
-
-// switchScript gives a server the files of a recipe, and waits until its handler has the script.
-func (s *site) switchScript(h *host, heading, script string) {
-	s.Helper()
-	s.install(heading, h)
-	h.shWithAgentUnit("systemctl reload serf")
-	h.await("serf info", script)
-}
-
 // A request to a broken version would fail, so the clients show that it gets none.
 func testBrokenReleases(s *site) {
 	w := s.startWholeSite()
@@ -204,44 +152,6 @@ func testServersCatchUp(s *site) {
 	w.boot(web3)
 	w.awaitRelease("v3", fourServers)
 	w.ci.expect(s.printed(listSection, "serf release"), 0, "Wanted: v3,")
-}
-
-// The scripts of the earlier recipes work, and so do the steps that replace them.
-func testEarlierDeploys(s *site) {
-	const onServers, onCI = "earlier deploy script", "earlier scripts of CI"
-	s.blocks = append(s.blocks, readPage(s.T, "testdata/earlier-deploys.md")...)
-	ci, webs := s.newHost("ci"), s.newWebServers(2)
-	s.install(onServers, webs...)
-	s.install(onCI, ci)
-	allow(ci, s.printed(onServers, "ssh-keygen"), webs...)
-	ci.sh("sed -i 's/-drain=5s/-drain=1ms -healthy-for=0/' /usr/local/bin/release /usr/local/bin/converge")
-	s.start(webs)
-	wantVersion := func(tag, version string) {
-		s.Helper()
-		ci.await("serf members -columns=name -tag port_http=80 -tag "+tag+"="+version, "^web1\nweb2\n$")
-		for _, h := range webs {
-			h.expect("curl -sS 127.0.0.1", 0, version+"$")
-		}
-	}
-	ci.expect(s.printed(onCI, "release "), 0, "2 ok")
-	wantVersion("release", "v1.2.3")
-	ci.expect("converge v1.2.2", 0, "2 ok")
-	wantVersion("release", "v1.2.2")
-
-	ci.sh("rm /usr/local/bin/release /usr/local/bin/converge /etc/cron.d/converge /etc/serf/converge.json")
-	ci.leave()
-	ci.MustStart(s, "-join="+webs[0].Bind)
-	_, printSigner, _ := strings.Cut(s.printed(deployRecipe, "ssh-keygen"), "\n")
-	for _, h := range webs {
-		h.sh("rm /usr/local/bin/deploy /etc/serf/deploy.json; serf tags -delete release")
-		s.install(deployRecipe, h)
-		allow(ci, printSigner, h)
-		h.leave()
-		h.MustStart(s, "-join="+ci.Bind)
-	}
-	ci.await("serf members -strict -status=alive -tag port_http=80 -columns=name", "^web1\nweb2\n$")
-	ci.expect(s.releaseCommand("v1.2.3")+" -drain=1ms", 0, "on 2 of 2 servers")
-	wantVersion("release_http", "v1.2.3")
 }
 
 // A deploy of the web server concerns neither the API on the same hosts, nor the job of cron.

@@ -25,16 +25,12 @@ const otherHosts = "ci lb1 lb2 lb3 worker1 "
 // pruneCache is the folder in which the job keeps its last key listing.
 const pruneCache = "/root/.cache/serf"
 
-// pastedJob runs the script that the manual had before serf prune, and that users have pasted.
-const pastedJob = "env -i PATH=/usr/local/bin:/usr/bin:/bin timeout -v 55 prune-hosts"
-
 func testAutoscaling(s *site) {
 	w := scalingSite{wholeSite: s.startWholeSite(), job: s.cronJob(s.heading) + " 2>&1"}
 	for _, lb := range w.balancers {
 		s.install(s.heading, lb.host)
 		lb.write("/usr/local/bin/list-hosts", "#!/bin/sh\ncat /root/hosts\n")
 	}
-	w.balancers[0].copy("testdata/prune-hosts", "/usr/local/bin/prune-hosts")
 	worker1 := w.launchWorker("worker1")
 	w.permanent = slices.Clone(s.hosts)
 	w.prune(allServers, "") // before the first release
@@ -49,7 +45,7 @@ func testAutoscaling(s *site) {
 	w.checkExistingHostsStay()
 	w.checkHostThatWasOff(worker1)
 	w.checkReleaseDelaysPruning()
-	w.checkPastedScript()
+	w.checkListedHostStays()
 	w.loseHosts(20)
 	w.loseWorkers()
 	const goneHosts = `((web0|web[12]\d|worker[23])\n)*`
@@ -221,22 +217,19 @@ func (w scalingSite) checkReleaseDelaysPruning() {
 	web0.destroy()
 	w.awaitStatus("failed", "web0")
 	w.prune(allServers, "")
-	w.balancers[0].expect(pastedJob+" 2>&1", 0, "^$")
 	w.awaitMembers(servers)
 	web1.sh("echo >resume")
 	w.awaitJob(2, "web0")
 }
 
-// checkPastedScript lets the earlier script keep web0 while the provider lists it, then prune it.
-func (w scalingSite) checkPastedScript() {
+// checkListedHostStays keeps web0 while the provider lists it, and then prunes it.
+func (w scalingSite) checkListedHostStays() {
 	lb := w.balancers[0]
 	lb.await("serf release -list -service=http -format=json | jq .in_progress", "^null\n$")
 	w.setWebServers(allServers + " web0:stopped")
-	lb.expect(pastedJob+" 2>&1", 0, "^$")
 	lb.expect(w.job, 0, "^$")
 	w.awaitMembers("web0 " + allServers)
-	w.setWebServers(allServers)
-	lb.expect(pastedJob+" 2>&1", 0, "^$")
+	w.prune(allServers, `(web0\n)?`)
 	w.awaitMembers(allServers)
 }
 
