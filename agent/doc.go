@@ -75,7 +75,7 @@
 //	send 1 KiB to one member, maybe lost     SendDatagram         SendBestEffort
 //	send 1 KiB to all members, in order      Publish              TransmitLimitedQueue
 //	replace an update that is still queued   Publish with a key   Broadcast.Invalidates
-//	also reach older versions of serf        Broadcast
+//	also reach members without a direct path Broadcast
 //	receive the messages of the rows above   Config.OnMessage     NotifyMsg
 //	learn that updates were missed           Config.OnMissed
 //	share 8 MiB of state with all members    Config.State         LocalState, MergeRemoteState

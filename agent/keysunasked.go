@@ -19,8 +19,8 @@ import (
 	"serf/membership"
 )
 
-// This file keeps a change of keys from locking out older members whose keys the check has not
-// shown. They truncate a long list, and are not asked for one that could crash them.
+// This file keeps a change of keys from locking out members with HashiCorp Serf whose keys the
+// check has not shown. They truncate a long list, and are not asked for one that could crash them.
 
 // notWritten matches the error of a member that has installed a key, but could not store it.
 var notWritten = sync.OnceValue(func() *regexp.Regexp {
@@ -99,12 +99,12 @@ func confirmWhereUnknown(ctx context.Context, a *Agent, rings keystore.Rings) (*
 	if len(result.Messages) == 0 {
 		return nil, nil
 	}
-	return result, errors.New("no key was removed, because older members have not confirmed the primary key, " +
+	return result, errors.New("no key was removed, because members with HashiCorp Serf have not confirmed the primary key, " +
 		"and might be locked out")
 }
 
 // checkSamePrimary returns a result and an error if a response in rings shows a primary key other
-// than key. An agent that has missed a change of the primary key would undo it on older members.
+// than key. An agent that has missed a change of the primary key would undo it on HashiCorp Serf.
 func checkSamePrimary(key []byte, rings keystore.Rings) (*KeyResult, error) {
 	result := &KeyResult{NumNodes: len(rings), NumResp: len(rings), Messages: make(map[string]string)}
 	for name, ring := range rings {
@@ -120,8 +120,8 @@ func checkSamePrimary(key []byte, rings keystore.Rings) (*KeyResult, error) {
 	if result.NumErr == 0 {
 		return nil, nil
 	}
-	return result, errors.New("no key was removed, because members have different primary keys, and older members " +
-		"cannot be asked for theirs; choose one with serf keys -use first")
+	return result, errors.New("no key was removed, because members have different primary keys, and HashiCorp Serf " +
+		"cannot be asked for its key; choose one with serf keys -use first")
 }
 
 // filterBytesMax limits the names in one query, which also needs room for a key and its sender.

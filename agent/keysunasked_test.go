@@ -64,7 +64,7 @@ func TestKeyThatAMemberRejectsIsNotUsed(t *testing.T) {
 	}
 }
 
-func TestStalePrimaryKeyIsNotGivenToOlderMembers(t *testing.T) {
+func TestStalePrimaryKeyIsNotGivenToHashiCorpSerf(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		stale, current := []byte("0123456789abcdef"), []byte("fedcba9876543210")
 		primary := stale
@@ -80,7 +80,7 @@ func TestStalePrimaryKeyIsNotGivenToOlderMembers(t *testing.T) {
 			r, err := confirmWhereUnknown(t.Context(), agents[0], keystore.Rings{
 				agents[0].Name(): {Result: true, PrimaryKey: text(stale)}, agents[1].Name(): other, agents[2].Name(): {},
 			})
-			testutil.Want(t, "the older member keeps its key", slices.Equal(agents[2].Keyring().Primary(), current), true)
+			testutil.Want(t, "HashiCorp Serf keeps its key", slices.Equal(agents[2].Keyring().Primary(), current), true)
 			if err == nil {
 				t.Fatal("the removal continues")
 			}

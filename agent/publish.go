@@ -52,7 +52,7 @@ var errPublishAfterLeave = fmt.Errorf("cannot publish after Leave: %w", ErrClose
 // [Config.OnMissed] is called there, that member logs it, and the two exchange their [State]. If
 // the sender stops first, only the regular exchange of the State repairs the loss.
 //
-// HashiCorp Serf and releases without this method get no updates: see [Agent.Broadcast].
+// HashiCorp Serf gets no updates.
 func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
 	payload = bytes.Clone(payload)
 	call := a.publishOrder.Begin(key)
@@ -100,8 +100,8 @@ func retryCommand[T any](ctx context.Context, a *Agent, try func(*loop, time.Tim
 // Messages arrive at most once and in any order.
 //
 // A few messages per second are gossiped, which also reaches members without a direct path. More
-// are sent like those of [Agent.Publish], at the same rate. Unlike Publish, Broadcast also reaches
-// earlier releases. In a cluster with them or with HashiCorp Serf, it therefore gossips all
+// are sent like those of [Agent.Publish], at the same rate. While a member does not respond to
+// those, because it has no direct path or runs HashiCorp Serf, Broadcast gossips all
 // messages, which can delay events and queries by 0.2 s. It then accepts about 100 short ones per
 // second, and only a few if there are more than 64 members.
 //
@@ -125,7 +125,7 @@ func (a *Agent) Broadcast(ctx context.Context, payload []byte) error {
 
 // SendDatagram sends payload to [Config.OnMessage] of one member in a single packet, at most
 // [BroadcastBytesMax] bytes. Unlike [Agent.Send], it opens no connection and does not wait: the
-// packet may be lost. HashiCorp Serf and releases without this method ignore it. Errors are
+// packet may be lost. HashiCorp Serf ignores it. Errors are
 // [ErrTooLarge] and [ErrUnknownMember].
 func (a *Agent) SendDatagram(ctx context.Context, member string, payload []byte) error {
 	if err := app.CheckLength("payload", len(payload), BroadcastBytesMax); err != nil {

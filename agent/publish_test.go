@@ -132,30 +132,30 @@ func TestThousandUpdatesPerSecondArrive(t *testing.T) {
 	}
 }
 
-// olderRelease is the transport of a member that does not respond to updates. Its packets must not
+// deafToUpdates is the transport of a member that does not respond to updates. Its packets must not
 // be compressed.
-type olderRelease struct{ Transport }
+type deafToUpdates struct{ Transport }
 
-func (r olderRelease) WriteBatch(out []transport.Outgoing) (int, error) {
+func (r deafToUpdates) WriteBatch(out []transport.Outgoing) (int, error) {
 	return r.Transport.WriteBatch(slices.DeleteFunc(slices.Clone(out), func(p transport.Outgoing) bool {
 		return bytes.Contains(p.Data, []byte("_serf_datagram"))
 	}))
 }
 
-// older makes the i-th member an older release.
-func (w *world) older(i int) func(*Config) {
+// deaf keeps the i-th member from responding to updates.
+func (w *world) deaf(i int) func(*Config) {
 	return func(c *Config) {
 		if c.Cluster.Swim.Name == name(i) {
-			c.Transport = olderRelease{w.endpoint(i)}
+			c.Transport = deafToUpdates{w.endpoint(i)}
 		}
 	}
 }
 
-func TestBroadcastReachesOlderReleases(t *testing.T) {
+func TestBroadcastReachesMembersThatAckNoUpdates(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		const members, total = 8, 5000
 		f := newFeed()
-		agents := w.cluster(members, f.receive, uncompressed, w.older(3))
+		agents := w.cluster(members, f.receive, uncompressed, w.deaf(3))
 		accepted := f.offer(t, agents[:1], total, (*Agent).Broadcast)
 		w.pass(20 * time.Second)
 		t.Logf("%d were accepted in 5 s", accepted)
@@ -184,7 +184,7 @@ func TestBurstOfBroadcastsFillsTheQueue(t *testing.T) {
 func TestUpdatesDoNotDelayEventsAndQueries(t *testing.T) {
 	for _, tt := range []struct {
 		send  string
-		older int
+		deaf  int
 		limit time.Duration
 	}{
 		{"Publish", 0, 20 * time.Millisecond}, {"Publish", 3, 20 * time.Millisecond},
@@ -192,7 +192,7 @@ func TestUpdatesDoNotDelayEventsAndQueries(t *testing.T) {
 	} {
 		withWorld(t, func(t *testing.T, w *world) {
 			f, send := newFeed(), sendFuncs[tt.send]
-			agents := w.cluster(8, f.receive, uncompressed, w.older(tt.older))
+			agents := w.cluster(8, f.receive, uncompressed, w.deaf(tt.deaf))
 			events := agents[7].Subscribe(FilterTypes(UserEvent, QueryEvent), 8, DropNewest)
 			var wg sync.WaitGroup
 			defer wg.Wait()

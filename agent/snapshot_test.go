@@ -101,7 +101,7 @@ func TestSnapshotOfAnotherNameIsNotUsed(t *testing.T) {
 			}
 			_ = clone.Shutdown()
 		}
-		// Files of earlier releases and of HashiCorp Serf have no name.
+		// Files of HashiCorp Serf have no name.
 		old := "alive: " + agents[0].Name() + " " + agents[0].LocalAddr().String() + "\n"
 		mustSucceed(t, os.WriteFile(filepath.Join(dir, name(8)), []byte(old), 0o600))
 		a := w.start(8, withSnapshotIn(dir))
@@ -127,7 +127,7 @@ func rebootAs(w *world, a *Agent, path string, edit func(string) string, change 
 }
 
 func TestRenamedHostRejoinsAndCloneDoesNot(t *testing.T) {
-	// The format of 5eaf799 lacks the line "# seeds:". The checksums would no longer match.
+	// A stored file may lack the line "# seeds:". The checksums would no longer match.
 	newLines := regexp.MustCompile(`(?m)^# (seeds|crc): .*\n`)
 	formats := map[bool]func(string) string{
 		false: func(s string) string { return s },

@@ -12,7 +12,7 @@ import (
 type KeyRequest struct {
 	Key []byte
 	// Plan is set in a QueryListKeys that is the check before a change of Key. It is QueryUseKey,
-	// QueryRemoveKey or KeyPlanNone. HashiCorp Serf and earlier releases neither send nor read it.
+	// QueryRemoveKey or KeyPlanNone. HashiCorp Serf neither sends nor reads it.
 	Plan string
 }
 
@@ -231,11 +231,11 @@ type KeyResult struct {
 	// these.
 	NumNodes, NumResp, NumErr int
 	// NotStored are the sorted names of members whose changed keys a restart would undo. HashiCorp
-	// Serf and earlier releases do not report this.
+	// Serf does not report this.
 	NotStored []string
 	// Failed and Left are the sorted names of members that were not asked, because they have failed
-	// or left. They include those that only other members know, unless these run HashiCorp Serf or
-	// an earlier release. At least Unnamed more did not fit into the responses.
+	// or left. They include those that only other members know, unless these run HashiCorp Serf.
+	// At least Unnamed more did not fit into the responses.
 	Failed, Left []string
 	Unnamed      int
 }

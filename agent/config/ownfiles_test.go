@@ -64,7 +64,7 @@ func TestTagsAreNeverSettings(t *testing.T) {
 	}
 }
 
-// Earlier releases and HashiCorp Serf start with these, in a container even each time.
+// HashiCorp Serf starts with these, in a container even each time.
 func TestSharedFilesCauseOnlyAWarning(t *testing.T) {
 	for _, c := range []struct {
 		config, path string

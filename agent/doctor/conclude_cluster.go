@@ -183,8 +183,8 @@ func (c *conclusion) timing() {
 	if len(others) == 0 && len(reporting) > 0 {
 		c.ok("timing", "the same on %s: %s", count(len(reporting), "other member"), own)
 	}
-	if old := c.where((*peer).isOlder); len(old) > 0 {
-		c.skip("timing", "%s: timing and clock not tested, because HashiCorp Serf and older agents do not report them", listMembers(old))
+	if old := c.where((*peer).isHashiCorp); len(old) > 0 {
+		c.skip("timing", "%s: timing and clock not tested, because HashiCorp Serf does not report them", listMembers(old))
 	}
 }
 

@@ -465,7 +465,7 @@ func TestOnlyWhatWasTestedIsOK(t *testing.T) {
 	}{
 		{"healthy", func(*evidence, *peer) {}, "address peer inbound inbound loss delay timing", ""},
 		{"many members", func(e *evidence, _ *peer) { e.untested = []*peer{{name: "n5", status: eventbus.StatusAlive}} }, "address peer inbound inbound loss delay timing", "peer"},
-		{"older agents", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback, p.newFlowBack = nil, outcomes{}, tally{} }),
+		{"HashiCorp Serf", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback, p.newFlowBack = nil, outcomes{}, tally{} }),
 			"address peer loss delay", "inbound inbound timing"},
 		{"no new ports", everywhere(func(_ *evidence, p *peer) { p.newFlow, p.newFlowBack = tally{}, tally{} }),
 			"address peer inbound loss delay timing", "udp inbound"},
@@ -488,7 +488,7 @@ func TestOnlyWhatWasTestedIsOK(t *testing.T) {
 
 func TestSkippedInboundTestNamesItsCause(t *testing.T) {
 	const (
-		version = "that needs a connection from an agent of this version"
+		version = "that needs a connection from a member that does not run HashiCorp Serf"
 		all     = "3 members (n2, n3, n4): "
 		late    = all + "no result in time, which load, packet loss or delay can explain"
 		needTCP = all + "that needs a TCP connection to this agent first"
@@ -501,7 +501,7 @@ func TestSkippedInboundTestNamesItsCause(t *testing.T) {
 		change   change
 		tcp, udp string
 	}{
-		{"older agents", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback, p.newFlowBack = nil, outcomes{}, tally{} }), version, version},
+		{"HashiCorp Serf", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback, p.newFlowBack = nil, outcomes{}, tally{} }), version, version},
 		{"no report in time", everywhere(func(_ *evidence, p *peer) {
 			p.stream, p.settings, p.callback, p.newFlowBack = streams(diag.Silent, 2), nil, outcomes{}, tally{}
 		}), all + "that needs a reply over TCP first", needTCP},

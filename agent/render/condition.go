@@ -94,7 +94,7 @@ func (p *publisher) serveStatus(ctx context.Context, setStatus func(string), w i
 }
 
 // serveAgent reports the condition to the agent in each interval, until ctx ends. It has its own
-// connection, because an older agent closes that when it gets a report.
+// connection, because HashiCorp Serf closes that when it gets a report.
 func (p *publisher) serveAgent(ctx context.Context, connect func(context.Context) (*rpc.Client, error)) {
 	rejectedBy := 0 // the connection during which the agent has rejected a report
 	for sleep(ctx, p.timing.poll) {
@@ -109,7 +109,7 @@ func (p *publisher) serveAgent(ctx context.Context, connect func(context.Context
 		err = p.report(ctx, client)
 		_ = client.Close()
 		if _, isRejected := errors.AsType[*rpc.RemoteError](err); isRejected {
-			rejectedBy = c.connection // after its next restart, the agent may be a newer one
+			rejectedBy = c.connection // after its next restart, the agent may be ours
 		}
 	}
 }

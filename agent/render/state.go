@@ -80,8 +80,8 @@ func (s *state) decode(content []byte) error {
 	return nil
 }
 
-// inferInFile returns InFile for the state of an earlier release, which lacks it. That release has
-// written the file unless it was waiting for a service.
+// inferInFile returns InFile for a stored state that lacks it. The command has written the file
+// unless it was waiting for a service.
 func (s *state) inferInFile() (keys []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Services)) {
 		if len(s.Services[name].Last) == 0 {

@@ -149,7 +149,7 @@ func (c *Client) MembersFiltered(ctx context.Context, tags map[string]string, st
 }
 
 // MembersStrict is like MembersFiltered, but returns a *RemoteError instead of a doubtful list: see
-// [agent.RatedView.Doubt]. Older agents reject it as an unsupported command and close the
+// [agent.RatedView.Doubt]. HashiCorp Serf rejects it as an unsupported command and closes the
 // connection.
 func (c *Client) MembersStrict(ctx context.Context, tags map[string]string, status, name string) ([]Member, error) {
 	body := encode(filterRequest{Name: name, Status: status, Tags: emptyIfNil(tags)})

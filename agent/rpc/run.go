@@ -36,8 +36,8 @@ func (c *conn) runRelay(seq uint64, q relayRequest) error {
 	})
 }
 
-// RelayRun calls [ServerConfig.RelayRun] of the agent, for "serf run". Older agents reject it as an
-// unsupported command and close the connection.
+// RelayRun calls [ServerConfig.RelayRun] of the agent, for "serf run". HashiCorp Serf rejects it as
+// an unsupported command and closes the connection.
 func (c *Client) RelayRun(ctx context.Context, member string, message []byte) ([]byte, error) {
 	body := encode(relayRequest{Node: member, Request: message})
 	reply, err := fetch[relayReply](ctx, c, request{command: "relay-run", body: body})

@@ -59,7 +59,7 @@ func withNames(list []string, names ...string) []string {
 }
 
 // readMemberList adds the members that the agent lists as failed or left, and those that it has not
-// reached since its restart. The results of HashiCorp Serf and earlier versions do not name them.
+// reached since its restart. The results of HashiCorp Serf do not name them.
 // It returns the stats of the agent.
 func (k *keyRun) readMemberList() (map[string]map[string]string, error) {
 	members, err := k.client.MembersFiltered(k.ctx, nil, "(failed|left)", "")
@@ -115,7 +115,7 @@ func (k *keyRun) warn() {
 			k.program.hint("before they restart, make their keyring_file writable; if they have none, " +
 				"replace their configured key with the primary key")
 			if k.needsRepeat {
-				k.program.hint("then run the command again, because older members write the file only at a change")
+				k.program.hint("then run the command again, because HashiCorp Serf writes the file only at a change")
 			}
 		}
 	}

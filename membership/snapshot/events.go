@@ -60,7 +60,7 @@ func (f *finishedEvents) finishBefore(ltime uint64) bool {
 	return true
 }
 
-// setLatest sets the latest time. HashiCorp Serf and older releases record only this time. If list
+// setLatest sets the latest time. Files of HashiCorp Serf have only this time. If list
 // has no event with it, such an agent wrote the line, and all events up to it are finished.
 //
 // Otherwise the first run after an upgrade would deliver all recent events again.

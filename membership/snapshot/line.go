@@ -15,7 +15,7 @@ import (
 //	event-clock: N
 //	query-clock: N
 //	leave
-//	coordinate: …                 written by old releases; skipped
+//	coordinate: …                 written by old HashiCorp Serf; skipped
 //	# …                           comment
 //
 // HashiCorp Serf skips all comments. This package writes and reads the following ones:

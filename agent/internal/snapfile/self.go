@@ -39,7 +39,7 @@ func (s Self) isRenamed(r *snapshot.Recovered) bool {
 	if r.Seeds != 0 {
 		return r.Seeds == s.seedsHash()
 	}
-	// An earlier release did not record the join addresses. None must lead out of its cluster.
+	// The file has no join addresses. None must lead out of its cluster.
 	members := slices.Concat(r.Alive, r.Failed)
 	for _, addr := range s.Seeds {
 		if !slices.ContainsFunc(members, func(m snapshot.JoinTarget) bool { return m.Addr == addr }) {

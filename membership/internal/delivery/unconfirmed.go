@@ -18,7 +18,7 @@ const (
 // unconfirmedEvents holds the large local events that no peer is known to have. Package repair
 // uploads them, and a leave hands them over.
 //
-// HashiCorp Serf and earlier releases ignore offers. A script that sends a large event among them
+// HashiCorp Serf ignores offers. A script that sends a large event among such members
 // and then stops its agent would lose the event.
 type unconfirmedEvents struct {
 	keys      []eventbus.EventKey // the earliest first

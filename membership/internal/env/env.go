@@ -117,8 +117,8 @@ func (e *Env) Synced() bool { return e.synced }
 // MarkSynced notes that a push/pull was merged.
 func (e *Env) MarkSynced() { e.synced = true }
 
-// HasPlainMembers reports whether the cluster may have members without digests: HashiCorp Serf, or
-// earlier releases.
+// HasPlainMembers reports whether the cluster may have members without digests, which run
+// HashiCorp Serf.
 func (e *Env) HasPlainMembers() bool { return e.plainAcks > 0 }
 
 // PlainAcks returns the number of acks for which the cluster still counts as having members that

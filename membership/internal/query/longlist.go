@@ -4,7 +4,7 @@ import "serf/eventbus"
 
 // HashiCorp Serf 0.9 can crash if its keys do not fit into the response to a list query. In a mixed
 // cluster, a member with many keys therefore wraps that query in a change to a primary key that no
-// member has. HashiCorp Serf and earlier releases reject the change, and so respond without keys.
+// member has. HashiCorp Serf rejects the change, and so responds without keys.
 
 // plainListBytesMax is the total length of the keys that fit into a response with any name.
 const plainListBytesMax = 16 * 32

@@ -186,7 +186,7 @@ func TestSecondAgentDoesNotTakeTheName(t *testing.T) {
 	})
 }
 
-// Earlier releases announced -advertise=0.0.0.0 as it was given. 127.0.0.1 stands in for that.
+// The members know the agent by an address that it has not chosen itself.
 func TestAgentsOfOneHostAgreeOnItsAddress(t *testing.T) {
 	withEachSide(t, func(t *testing.T, s side) {
 		h := process.NewNetwork(t).NewHost()

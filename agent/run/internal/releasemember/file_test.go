@@ -81,7 +81,7 @@ func FuzzReleaseFile(f *testing.F) {
 	})
 }
 
-func TestLeaseOfAnOlderFileEndsIfTheVersionWasDown(t *testing.T) {
+func TestStoredLeaseEndsIfTheVersionWasDown(t *testing.T) {
 	const file = `{"format": 1, "services": {"a": {"leased": true}, "b": {"leased": true, "was_down": true, "rollback": "v1"}}}`
 	_, states, err := decodeReleaseFile([]byte(file))
 	testutil.WantEqual(t, "the error", err, nil)

@@ -88,7 +88,7 @@ type lossyGroups struct {
 // lossyRun is the result of one run.
 type lossyRun struct {
 	Left float64 `json:"left"` // number of members that are still up at the end
-	// Paper is Left for lossyVariant.paper. The files of earlier versions lack it.
+	// Paper is Left for lossyVariant.paper. A stored result may lack it.
 	Paper *float64 `json:"paper,omitempty"`
 	Done  bool     `json:"done"`
 }
