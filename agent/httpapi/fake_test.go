@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"serf/agent"
 	"serf/agent/auth"
@@ -72,6 +73,18 @@ func (f *fakeAgent) View() *membership.View {
 	return f.view
 }
 
+func (f *fakeAgent) Changed(ctx context.Context, since *membership.View) (*membership.View, error) {
+	for ctx.Err() == nil && f.View() == since {
+		select {
+		case <-ctx.Done():
+		case <-time.After(changeInterval):
+		}
+	}
+	return f.View(), ctx.Err()
+}
+
+func (f *fakeAgent) RatedView() agent.RatedView                  { return agent.RatedView{View: f.View()} }
+func (f *fakeAgent) LastFailure(string) (agent.Failure, bool)    { return agent.Failure{}, false }
 func (f *fakeAgent) Name() string                                { return f.View().Local.Name }
 func (f *fakeAgent) Keyring() *envelope.Keyring                  { return nil }
 func (f *fakeAgent) Encryption() agent.Encryption                { return agent.Encryption{Cipher: "none"} }

@@ -19,17 +19,10 @@ type failureJSON struct {
 	Reporter string      `json:"reporter,omitempty"`
 }
 
-// failureRecorder is an optional part of Agent.
-type failureRecorder interface {
-	LastFailure(member string) (agent.Failure, bool)
-}
-
 // lastFailure returns the latest failure of a member, or nil.
 func lastFailure(a Agent, member string) *failureJSON {
-	if r, records := a.(failureRecorder); records {
-		if f, ok := r.LastFailure(member); ok {
-			return &failureJSON{f.Time.UTC(), f.Cause, f.Detail, validUTF8(f.Reporter)}
-		}
+	if f, ok := a.LastFailure(member); ok {
+		return &failureJSON{f.Time.UTC(), f.Cause, f.Detail, validUTF8(f.Reporter)}
 	}
 	return nil
 }

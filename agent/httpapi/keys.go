@@ -99,7 +99,7 @@ func (s *Server) reportKeys(w http.ResponseWriter, result *agent.KeyResult, keys
 		Failed: validNames(failed), Left: validNames(result.Left), Unnamed: result.Unnamed,
 		NotStored: validNames(result.NotStored),
 	}
-	if doubt := control.Doubt(s.history.rated(), 0); doubt != nil && keys != nil {
+	if doubt := control.Doubt(s.cfg.Agent.RatedView(), 0); doubt != nil && keys != nil {
 		report.Doubt = validUTF8(doubt.Error())
 	}
 	if err == nil {

@@ -15,7 +15,7 @@ import (
 	"serf/membership"
 )
 
-// ratedFake is a fakeAgent that also is a follower.
+// ratedFake is a fakeAgent that rates its views, and keeps them all.
 type ratedFake struct {
 	*fakeAgent
 	mu      sync.Mutex

@@ -26,13 +26,12 @@ import (
 const component = "agent.http"
 
 // Agent is a running member. *agent.Agent implements it.
-//
-// If it also has the methods Changed and RatedView of *agent.Agent, the server records short
-// changes of members, and tells clients when the view is doubtful. With LastFailure, it says why
-// members have failed.
 type Agent interface {
 	Name() string
 	View() *membership.View
+	RatedView() agent.RatedView
+	Changed(ctx context.Context, since *membership.View) (*membership.View, error)
+	LastFailure(member string) (agent.Failure, bool)
 	Keyring() *envelope.Keyring
 	Encryption() agent.Encryption
 	EachErrorCounter(yield func(name string, n uint64))

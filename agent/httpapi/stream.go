@@ -156,7 +156,7 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 	status, idle := time.NewTicker(statusInterval), time.NewTicker(keepAlive)
 	defer status.Stop()
 	defer idle.Stop()
-	shown := s.history.rated()
+	shown := s.cfg.Agent.RatedView()
 	sendStatus := func() {
 		out.position(s.history.index(position))
 		out.message("", s.status(r))
@@ -178,7 +178,7 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 		for i := 0; i < len(records) && out.err == nil; i++ {
 			out.message(s.history.index(records[i].number), records[i].json())
 		}
-		if now := s.history.rated(); now.State != shown.State || now.Quality != shown.Quality {
+		if now := s.cfg.Agent.RatedView(); now.State != shown.State || now.Quality != shown.Quality {
 			shown = now
 			sendStatus()
 		}
@@ -201,7 +201,7 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 
 // status returns the event "status".
 func (s *Server) status(r *http.Request) []byte {
-	view := s.history.rated()
+	view := s.cfg.Agent.RatedView()
 	counts := map[string]int{"alive": 0, "leaving": 0, "left": 0, "failed": 0}
 	for _, m := range view.Members {
 		counts[m.Status.String()]++
