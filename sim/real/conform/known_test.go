@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -16,32 +15,6 @@ import (
 type difference struct {
 	why    string
 	timing bool // passes now and then
-}
-
-// corrected lists the checks that refused valid members in an earlier release. A file for that
-// release has to list them, so their success does not fail a run.
-var corrected = []string{
-	// These required one of several valid encodings, or sent invalid packets.
-	"TestGossip/3.1/bytes-are-raw-strings",
-	"TestGossip/6/long-lzw-streams-grow-their-codes",
-	"TestGossip/8.1/version-1-has-29-bytes-overhead",
-	"TestGossip/10.3/gossip-stays-in-the-packet-budget",
-	"TestSerf/4.1/no-tags-are-an-empty-map",
-	// These took the first message of a packet for the ack.
-	"TestGossip/1/packets-leave-from-the-bound-port",
-	"TestGossip/4.1/ack-goes-to-the-udp-source",
-	"TestGossip/4.1/source-port-0-means-the-udp-source",
-	// These took other messages of the agent for those that they test.
-	"TestGossip/13.1/probes-do-not-overlap",
-	"TestGossip/15/push-pull-repeats",
-	"TestGossip/20/lan-retransmit-multiplier",
-	"TestSerf/6.6/old-join-intent-is-stale",
-	// This failed in its preparation, for a fault that another check finds.
-	"TestGossip/12.3/old-suspicion-of-self-is-ignored",
-	// These read a status through RPC.
-	"TestSerf/6.5/old-leave-intent-is-stale",
-	"TestSerf/8.2/left-members-are-leaves",
-	"TestSerf/8.2/status-times-are-joins",
 }
 
 // knownLists holds the lists that the flag -known selects by name. This project's agent has no
@@ -91,8 +64,7 @@ func parseDifferences(file, text string) (map[string]difference, error) {
 			problems = append(problems, fmt.Errorf("%s:%d: there is no check %q; sim/real/conform/checks.txt has the names", file, i+1, words[0]))
 		default:
 			why := cmp.Or(strings.Join(words[1:], " "), "no reason given")
-			mayPass := strings.HasPrefix(why, "sometimes") || slices.Contains(corrected, words[0])
-			list[words[0]] = difference{why: why, timing: mayPass}
+			list[words[0]] = difference{why: why, timing: strings.HasPrefix(why, "sometimes")}
 		}
 	}
 	return list, errors.Join(problems...)

@@ -237,20 +237,6 @@ func TestFileOfDifferencesIsParsed(t *testing.T) {
 	}
 }
 
-// A file for an earlier release can list a check that was wrong to refuse the member.
-func TestListedCheckMayPassAfterItsCorrection(t *testing.T) {
-	list, err := parseDifferences("f", strings.Join(corrected, " we send only da\n"))
-	if err != nil || len(list) != len(corrected) {
-		t.Fatalf("got %v and %v", list, err)
-	}
-	needOurAgent(t)
-	t.Parallel()
-	known := writeFile(t, "known", "TestSerf/4.1/no-tags-are-an-empty-map we send map16")
-	if out, ok := runSuite(t, "-agent="+process.Ours, "-level=wire", "-section=tags", "-known="+known); !ok {
-		t.Error(out)
-	}
-}
-
 // With AGENT=$SERF and no such variable, a job would otherwise pass without testing its program.
 func TestEmptyAgentIsRejected(t *testing.T) {
 	t.Parallel()
