@@ -17,6 +17,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/control"
+	"serf/agent/internal/firstjoin"
 	"serf/agent/journal"
 )
 
@@ -89,7 +90,13 @@ func (s *Server) sendEvent(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	name := r.PathValue("name")
-	if err := s.cfg.Backend.UserEvent(r.Context(), name, admittedOf(r).body, coalesce); err != nil {
+	ctx, cancel := context.WithTimeout(r.Context(), firstjoin.WaitMax+answerTimeout)
+	defer cancel()
+	err = s.cfg.Backend.UserEvent(ctx, name, admittedOf(r).body, coalesce)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errHung
+	}
+	if err != nil {
 		return withLimit(err, "user_event_size_limit")
 	}
 	s.log(r, "event %q sent", name)

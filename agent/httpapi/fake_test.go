@@ -123,6 +123,9 @@ func (f *fakeAgent) Stats() map[string]map[string]string {
 }
 
 func (f *fakeAgent) UserEvent(_ context.Context, name string, payload []byte, _ bool) error {
+	if f.hung {
+		return context.DeadlineExceeded
+	}
 	if len(payload) > 512 {
 		return &eventbus.SizeError{}
 	}

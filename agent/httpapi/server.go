@@ -103,7 +103,6 @@ type Server struct {
 	history     *history
 	gate        control.Gate
 	load        *control.Load
-	eventOrder  eventOrder
 	selections  selections
 	coordinates coordinates
 	// Each kind of long request has its own places, so that readers cannot keep operators out.
