@@ -68,6 +68,9 @@ func signedEnvironment(kind string, self *eventbus.Member, s runlink.Script, ext
 	b.add("SERF_RUN_NAME", s.Name)
 	b.add("SERF_RUN_ID", s.ID)
 	b.add("SERF_RUN_SIGNER", s.Signer)
+	if s.ReleaseKind != "" {
+		b.add("SERF_RELEASE_KIND", s.ReleaseKind)
+	}
 	if extra {
 		b.addAddress(self)
 	}

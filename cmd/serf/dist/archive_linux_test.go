@@ -122,6 +122,41 @@ func TestScriptSaysThatItReusesAVersion(t *testing.T) {
 	s.want("ls srv/current/; cat srv/current/index.php", "index.php last fix")
 }
 
+func TestOnlyTheWayBackReusesAnEarlierBuild(t *testing.T) {
+	s := newServer(t)
+	s.configure("http", goodSettings+"PREPARE=ln -s $(pwd -P)/index.php absolute")
+	s.kind = "new"
+	s.wantSilence("v1")
+	s.publish(s.archive("index.php", "rebuilt"))
+	s.wantSilence("v1")
+	s.want("ls -L srv/current/", "absolute index.php rebuilt")
+
+	s.kind = "same"
+	s.publish(s.archive("rebuilt", "index.php"))
+	s.wantSilence("v1")
+	s.publish(s.archive("index.php", "third"))
+	s.wantFailure("http", "v1", "the archive of v1 has changed")
+	s.kind = "back"
+	s.wantSilence("v1")
+
+	s.kind = "new"
+	s.respond.Store(new(func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadRequest) }))
+	s.wantFailure("http", "v1", "status 400")
+	s.kind = "same"
+	s.wantNote("http", "v1", "its archive is not available")
+	s.kind = "new"
+	s.respond.Store(new(func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) }))
+	s.wantNote("http", "v1", "its archive is not available")
+	s.wantFailure("http", "v2", "status 404")
+
+	s.publish(s.archive("index.php", "third"))
+	s.configure("http", goodSettings+"PREPARE=false")
+	s.wantFailure("http", "v1", "the command PREPARE")
+	s.kind = "back"
+	s.wantSilence("v1")
+	s.want("ls -L srv/current/", "absolute index.php rebuilt")
+}
+
 func (s *server) wantSilence(version string) {
 	s.Helper()
 	if out, err := s.try("http", version); err != nil || out != "" {

@@ -245,7 +245,7 @@ func (i *installer) runScript(ctx context.Context, script release.Script, in *in
 		in = &install{script: runlink.Script{ID: hex.EncodeToString(script.Record.Stamp.Digest[:wire.IDBytes])}}
 	}
 	s := in.script
-	s.Name, s.Payload = i.service, []byte(script.Version)
+	s.Name, s.Payload, s.ReleaseKind = i.service, []byte(script.Version), script.Kind
 	if script.Record != nil { // its key may have been removed during the drain
 		record, err := i.releases.verify(script.Record.Signed, i.service)
 		if err != nil {
