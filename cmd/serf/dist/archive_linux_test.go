@@ -62,7 +62,7 @@ func TestScriptNamesWhatTheStoreSentInsteadOfAnArchive(t *testing.T) {
 	s.wantFailure("http", "v1", "cannot unpack v1; check")
 }
 
-func TestScriptWarnsOfARedirectToHTTP(t *testing.T) {
+func TestScriptFollowsNoRedirectToHTTP(t *testing.T) {
 	s := newServer(t)
 	archive := s.archive("index.php")
 	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(archive) }))
@@ -82,7 +82,7 @@ func TestScriptWarnsOfARedirectToHTTP(t *testing.T) {
 	testutil.WriteFile(t, s.root+"/.curlrc", "cacert = ca.pem\n")
 	s.configure("http", strings.Replace(localSettings, "file://ROOT/{version}.tgz", store.URL+"/{version}", 1))
 	s.install("http", "secure")
-	s.wantNote("http", "plain", "redirected from HTTPS to HTTP")
+	s.wantFailure("http", "plain", "redirects from HTTPS to HTTP")
 }
 
 // nginx tells two versions of a file apart only by their time and size.
