@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -562,5 +563,17 @@ func TestResultBeforeStartIsAnnounced(t *testing.T) {
 		m.Start(a)
 		m.during(time.Second)
 		testutil.Want(t, "tags", text(a.View().Local.Tags), "port_a=1 port_b=2")
+	})
+}
+
+func TestOneRefusalIsAnOutageForCommandsOnly(t *testing.T) {
+	refused := func(context.Context) error { return fmt.Errorf("10.0.0.1:80: %w", syscall.ECONNREFUSED) }
+	withFixture(t, pass, func(f *fixture) {
+		f.attempt(fail, pass)
+		testutil.Want(t, "no outage after an error", f.monitor.Statuses()[0].DownAt.IsZero(), true)
+		f.attempt(refused)
+		status := f.monitor.Statuses()[0]
+		testutil.Want(t, "no outage after a refusal", status.DownAt.IsZero(), false)
+		testutil.Want(t, "up", status.Up, true)
 	})
 }
