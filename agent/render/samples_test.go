@@ -22,7 +22,9 @@ func TestEachServerThatFailsTheCheckIsReported(t *testing.T) {
 	s.c.isSick.Store(true)
 	awaitList("http", failsFor("c", ""))
 	s.b.isSick.Store(true)
-	awaitList("http", failsFor("b", "; it also fails for c"))
+	both := failsFor("b", "; it also fails for c")
+	both.OnlyReached = "a"
+	awaitList("http", both)
 	wantFile(t, s.options.Out, "a b c ")
 	s.b.isSick.Store(false)
 	awaitList("http", failsFor("c", ""))

@@ -28,6 +28,8 @@ type RenderedList struct {
 	// CheckFailure names the servers that are announced as working but keep failing -check, with
 	// the reason. It is empty if there are none.
 	CheckFailure string `codec:",omitempty"`
+	// OnlyReached names the server that passes -check, if all other servers in the list fail it.
+	OnlyReached string `codec:",omitempty"`
 }
 
 // RenderClient identifies the sender of a report. The values of two connections are equal if they

@@ -39,6 +39,8 @@ type sample struct {
 	failures int       // in a row, since it entered the list
 	failure  error     // of the latest attempt, even from before it left the list
 	counts   bool      // failure makes the check wrong
+
+	hasPassed bool // since it entered the list
 }
 
 // SampleFailure is an announced server that keeps failing the check.
@@ -129,7 +131,7 @@ func (s *Sampler) Record(server Server, failure error) bool {
 	s.current, s.hasResult, e.failure = nil, true, failure
 	e.failures++
 	if failure == nil {
-		e.failures = 0
+		e.failures, e.hasPassed = 0, true
 	}
 	// No firewall blocks the local server, so its pass says nothing about the others.
 	if failure == nil && (!e.isLocal || len(s.samples) == 1) {
@@ -143,6 +145,16 @@ func (s *Sampler) Record(server Server, failure error) bool {
 // single failure counts only when it is half an Interval old. If the server leaves the list, the
 // check stays wrong until another server passes, because it may fail everywhere.
 func (s *Sampler) IsCheckWrong() bool { return s.isCheckWrong }
+
+// OnlyPassing returns the name of the server that passes the check if all others fail it, or "".
+// Unlike a wrong check, a firewall lets some servers pass.
+func (s *Sampler) OnlyPassing() string {
+	passing := slices.DeleteFunc(slices.Clone(s.samples), func(e *sample) bool { return e.failure != nil })
+	if len(passing) != 1 || len(s.samples) == 1 || !passing[0].hasPassed {
+		return ""
+	}
+	return passing[0].name
+}
 
 // Failures returns the servers that have failed failuresToWarn attempts in a row.
 func (s *Sampler) Failures() (failures []SampleFailure) {

@@ -90,6 +90,9 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 		return fmt.Errorf("%s is stale (%s); fix what serf doctor shows for that file", file, journal.QuoteUnprintable(headline))
 	case isKept:
 		return fmt.Errorf("%s %s outside this batch; lower -batch, add a server, or pass -min-up=0", file, noOtherServer)
+	case !isDrained && !mayKeep && member != "" && member == l.OnlyReached:
+		// The load balancer hides a firewall by its retries, until this server is drained.
+		return fmt.Errorf("all other servers in %s fail -check from that host; fix what serf doctor shows there", file)
 	case !isDrained:
 		return nil
 	}

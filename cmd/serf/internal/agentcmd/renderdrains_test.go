@@ -15,7 +15,7 @@ import (
 
 // reportOf returns a report in which web1 is drained, and web2 is the last server.
 func reportOf(file, problem string) rpc.RenderReport {
-	lists := map[string]rpc.RenderedList{"http": {Drained: []string{"web1"}, Kept: []string{"web2"}}}
+	lists := map[string]rpc.RenderedList{"http": {Drained: []string{"web1"}, Kept: []string{"web2"}, OnlyReached: "web4"}}
 	return rpc.RenderReport{File: file, Problem: problem, Lists: lists, HasLists: true}
 }
 
@@ -59,6 +59,8 @@ func TestDrainIsConfirmedOrItsCauseNamed(t *testing.T) {
 		// Before the drain, only what would prevent it counts.
 		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web3", false, false), "")
 		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web2", false, false), "no other working server")
+		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web4", false, false), "all other servers")
+		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web4", false, true), "")
 	})
 }
 

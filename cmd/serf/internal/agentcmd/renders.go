@@ -137,7 +137,11 @@ func limitLists(lists map[string]rpc.RenderedList, t trust) map[string]rpc.Rende
 	}
 	for _, service := range slices.Sorted(maps.Keys(lists)) {
 		if l := lists[service]; utf8.ValidString(service) && takeName(service) {
-			kept[service] = rpc.RenderedList{Unserved: l.Unserved, Drained: takeNames(l.Drained), Kept: takeNames(l.Kept)}
+			k := rpc.RenderedList{Unserved: l.Unserved, Drained: takeNames(l.Drained), Kept: takeNames(l.Kept)}
+			if l.OnlyReached != "" && takeName(l.OnlyReached) {
+				k.OnlyReached = l.OnlyReached
+			}
+			kept[service] = k
 		}
 	}
 	// The warnings come last, so that they never displace a drain.
