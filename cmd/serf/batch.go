@@ -26,16 +26,10 @@ func parseBatch(c *cli.Context) (batchLimit, error) {
 	return batchLimit{n, isPercent}, nil
 }
 
-// ofRun returns the size of a batch for members with these statuses, or 0 without -batch. Members
-// in maintenance count, because they run the script too.
-func (b batchLimit) ofRun(statuses map[string]string) int {
-	alive := 0
-	for _, status := range statuses {
-		if status == "alive" {
-			alive++
-		}
-	}
-	return b.size(alive, len(statuses))
+// ofRun returns the size of a batch for these members, or 0 without -batch. Members in maintenance
+// run the script too, but do not count, because they stay out of service.
+func (b batchLimit) ofRun(members serverList, service string) int {
+	return b.size(members.available(service), len(members))
 }
 
 // ofRelease returns the size of a batch for these servers of a service, which is at least 1.

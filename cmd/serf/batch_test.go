@@ -30,7 +30,7 @@ func TestPercentageOfABatchCountsAvailableMembers(t *testing.T) {
 		{percent(50), "up up", 4, 4},
 		{percent(50), "up failed", 2, 2},
 		{percent(50), "up leaving left", 2, 2},
-		{percent(50), "up maintenance", 4, 2},
+		{percent(50), "up maintenance", 2, 2},
 		{percent(50), "up down idle-drain other-drain", 8, 8},
 		{percent(99), "up failed", 3, 3},
 		{percent(1), "up", 1, 1},
@@ -39,13 +39,13 @@ func TestPercentageOfABatchCountsAvailableMembers(t *testing.T) {
 		{batchLimit{n: 6}, "up failed", 6, 6},
 		{batchLimit{}, "up", 0, 1},
 	} {
-		servers, statuses := make(serverList), make(map[string]string)
+		servers := make(serverList)
 		for i, kind := range strings.Fields(strings.Repeat(c.kinds+" ", 4)) {
 			name := fmt.Sprint("web", i)
-			servers[name], statuses[name] = kinds[kind], kinds[kind].Status
+			servers[name] = kinds[kind]
 		}
 		what := fmt.Sprintf("%+v of %q", c.limit, c.kinds)
-		testutil.Want(t, what+" in a run", c.limit.ofRun(statuses), c.run)
+		testutil.Want(t, what+" in a run", c.limit.ofRun(servers, "http"), c.run)
 		testutil.Want(t, what+" in a release", c.limit.ofRelease(servers, "http"), c.release)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"serf/agent/internal/runlink"
@@ -16,9 +15,7 @@ import (
 // drainBarrier keeps a run with batches from draining a member while the previous member is still
 // down. Otherwise a service that needs 20 s to start would soon be down on all servers.
 type drainBarrier struct {
-	runner  *runner
-	waiting atomic.Int64 // members for which the batch has no room yet
-	excused atomic.Bool  // a service was already down, and was not awaited
+	runner *runner
 
 	mu     sync.Mutex
 	list   map[string]wire.Member
@@ -29,8 +26,7 @@ type drainBarrier struct {
 // Command.WaitHealthy, the outcome of a member already shows that its services are back.
 func (b *drainBarrier) isNeeded() bool {
 	r := b.runner
-	hasSeveralBatches := r.Batch > 0 && r.Batch < len(r.targets)
-	return hasSeveralBatches && r.Drain > 0 && r.WaitHealthy == 0
+	return r.Batch > 0 && r.Drain > 0 && r.WaitHealthy == 0
 }
 
 // takeTurn runs the script of a member, and returns its outcome when the next member may be
@@ -50,14 +46,7 @@ func (b *drainBarrier) takeTurn(t *target) *wire.Reply {
 		return result
 	}
 	awaited, excused := chooseAwaited(before, t.working)
-	// No drain follows the last members. But if a service was excused on an earlier member, only
-	// the last members may be able to show that the release breaks this service.
-	isLast, mustProve := b.waiting.Load() == 0, b.excused.Load() && len(awaited) > 0
-	if isLast && !mustProve {
-		return result
-	}
 	if excused != "" {
-		b.excused.Store(true)
 		result.Detail = excused + " was already down, and was not awaited"
 	}
 	return b.await(t, result, awaited)

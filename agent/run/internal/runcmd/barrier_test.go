@@ -149,3 +149,10 @@ func TestNextDrainIgnoresTagsThatAreNotServices(t *testing.T) {
 		w.DrainOnly("v1").Want("n1 ok", "n2 ok")
 	})
 }
+
+func TestLastBatchIsAwaited(t *testing.T) {
+	runtest.InSite(t, 1, func(w *runtest.World) {
+		w.Hosts[1].Service.Install("v0/0s") // so that it stays down after its drain
+		w.DrainOnly("v1/0s").Want("n1 unhealthy: not back after 1m: check http: status 404")
+	})
+}

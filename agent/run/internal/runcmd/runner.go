@@ -210,12 +210,8 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 		room = make(chan struct{}, min(r.Batch, len(r.targets)))
 	}
 	r.barrier.runner = r
-	r.barrier.waiting.Store(int64(len(r.targets) - cap(room)))
-	for i, t := range r.targets {
+	for _, t := range r.targets {
 		room <- struct{}{}
-		if i >= cap(room) {
-			r.barrier.waiting.Add(-1)
-		}
 		wg.Go(func() {
 			defer func() { <-room }()
 			<-t.prepared
