@@ -23,6 +23,8 @@ type runRequest struct {
 	stdin  []byte
 	keep   int  // how many bytes are kept from the end of the output
 	split  bool // also keep standard output separately
+	// respondBy is the deadline of a query whose response is the output; zero otherwise.
+	respondBy time.Time
 
 	collector *collector // lets the caller see the output while the script runs; may be nil
 	// program gets the program when it has started; may be nil.
@@ -89,6 +91,15 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 		_ = p.stdin.Close() // the script can no longer read
 	}
 	input := <-written
+	if !r.respondBy.IsZero() && err == nil {
+		// Background jobs may print the rest of the response. A daemon never closes its output, so
+		// a quarter of the time is kept for sending what there is.
+		select {
+		case <-read:
+		case <-ctx.Done():
+		case <-time.After(time.Until(r.respondBy)*3/4 - outputWait):
+		}
+	}
 	held := p.awaitEnd(read, outputWait)
 	if held {
 		s.linger(read)
