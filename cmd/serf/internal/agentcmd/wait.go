@@ -142,7 +142,11 @@ func (a *agentProcess) onLateSignal(s os.Signal) (forceExit bool) {
 // stopped. It returns an error after a second signal, a failed leave or leave_timeout.
 func (a *agentProcess) leave(ctx context.Context) error {
 	a.out.output("Gracefully shutting down agent...")
-	a.notifier.stopping("leaving the cluster", a.config.LeaveTimeout+stopTimeout)
+	a.notifier.stopping("leaving the cluster", backlogTimeout+a.config.LeaveTimeout+stopTimeout)
+	// This comes before the leave, because scripts may need the agent.
+	if a.awaitHandlers(backlogTimeout, a.handlers.AwaitUserEvents); a.forceExit {
+		return errStopped
+	}
 	timeout := time.NewTimer(a.config.LeaveTimeout)
 	defer timeout.Stop()
 	ctx, cancel := context.WithTimeout(ctx, a.config.LeaveTimeout)
@@ -183,6 +187,10 @@ func (a *agentProcess) startHandlers() {
 	a.handlers = handler.Start(a.agent, a.log, handlers, options)
 }
 
+// backlogTimeout is how long the user events that wait for a handler may delay a leave. The script
+// in front of them may be waiting for this process to exit.
+const backlogTimeout = 15 * time.Second
+
 // stopHandlers lets running scripts continue without the agent. With handler_timeout, only the
 // agent can kill scripts that run too long. It then waits for handlersTimeout or a second signal,
 // and kills those that still run.
@@ -191,14 +199,19 @@ func (a *agentProcess) stopHandlers() {
 		a.handlers.Detach()
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), handlersTimeout)
+	a.awaitHandlers(handlersTimeout, a.handlers.Close)
+}
+
+// awaitHandlers calls wait with a context that ends after timeout, or at a second signal.
+func (a *agentProcess) awaitHandlers(timeout time.Duration, wait func(context.Context)) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	if a.forceExit {
 		cancel()
 	}
 	closed := make(chan struct{})
 	go func() {
-		a.handlers.Close(ctx)
+		wait(ctx)
 		close(closed)
 	}()
 	for {
@@ -207,6 +220,7 @@ func (a *agentProcess) stopHandlers() {
 			return
 		case s := <-a.signals:
 			if a.onLateSignal(s) {
+				a.forceExit = true
 				cancel()
 			}
 		}
