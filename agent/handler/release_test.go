@@ -14,7 +14,7 @@ func (w *world) releases() runlink.ReleaseScripts { return w.ForRuns() }
 
 // install runs the handler release:http, and returns its output.
 func (w *world) install() string {
-	slot := w.releases().ReserveRelease(runlink.Script{Name: "http", ID: "7f", Payload: []byte("v1"), Signer: "ci"})
+	slot := w.releases().ReserveRelease(runlink.Script{Name: "http", ID: "7f", Payload: []byte("v1"), Signer: "ci", ReleaseKind: "new"})
 	defer slot.Release()
 	slot.Run(w.t.Context())
 	output, _ := slot.Output()
@@ -23,8 +23,8 @@ func (w *world) install() string {
 
 func TestReleaseScriptReadsTheVersionAsALine(t *testing.T) {
 	for _, o := range []Options{{}, {JSON: true}} {
-		w := start(t, o, "release:http=echo $SERF_EVENT $SERF_RUN_NAME $SERF_RUN_ID $SERF_RUN_SIGNER; cat")
-		if got, want := w.install(), "release http 7f ci\nv1\n"; got != want {
+		w := start(t, o, "release:http=echo $SERF_EVENT $SERF_RUN_NAME $SERF_RUN_ID $SERF_RUN_SIGNER $SERF_RELEASE_KIND; cat")
+		if got, want := w.install(), "release http 7f ci new\nv1\n"; got != want {
 			t.Errorf("%+v: got %q, want %q", o, got, want)
 		}
 	}

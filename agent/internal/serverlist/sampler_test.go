@@ -59,6 +59,20 @@ func TestServersAreSampledInTurn(t *testing.T) {
 	s.want(false, "")
 }
 
+func TestOnlyAFirewallLeavesOnePassingServer(t *testing.T) {
+	s := newSampling(t, "a b")
+	s.wantTurns("a", "ab")
+	testutil.Want(t, "before its test", s.OnlyPassing(), "")
+	s.wantTurns("ab", "ab")
+	testutil.Want(t, "with a wrong check", s.OnlyPassing(), "")
+	s.wantTurns("ba", "a")
+	testutil.Want(t, "with a firewall", s.OnlyPassing(), "b")
+	s.see("a,drained b")
+	testutil.Want(t, "alone", s.OnlyPassing(), "")
+	s.see("a b")
+	testutil.Want(t, "after the install on the other", s.OnlyPassing(), "b")
+}
+
 func TestFailingServersAreRetestedAmongTheOthers(t *testing.T) {
 	s := newSampling(t, "a b c d")
 	s.wantTurns("ab", "bd")

@@ -46,6 +46,11 @@ func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
 	h.run("echo '_serf ALL=(root) NOPASSWD: /usr/bin/" + withoutFlock + "' >>/etc/sudoers.d/serf")
 	h.run(strings.Replace(release("v2"), handler, withoutFlock, 1) + "; grep v2 /root/running")
 
+	// With the line of the reference, sudo passes on what the script needs to notice a new build.
+	h.run(`echo 'Defaults:_serf env_keep += SERF_RELEASE_KIND' >>/etc/sudoers.d/serf
+		cd /root; echo rebuilt >index.html; tar -czf v2.tar.gz index.html
+		export SERF_RELEASE_KIND=new; ` + release("v2") + "; grep rebuilt /root/running")
+
 	// A user who could open a lock could hold up a rollback. This host has had Debian's package, so
 	// it needs the command that Deploy has for that case.
 	h.run("chmod o-rx /var/lib/serf")

@@ -12,7 +12,7 @@ import (
 
 var stillDown = says(wire.Reply{State: wire.OK, Down: "http is down"})
 
-func TestMemberIsAwaitedOnlyBeforeAnotherDrain(t *testing.T) {
+func TestMemberIsAwaitedOnlyAfterADrainInBatches(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(c *stub)
 		want   string
@@ -20,7 +20,6 @@ func TestMemberIsAwaitedOnlyBeforeAnotherDrain(t *testing.T) {
 		"no drain":     {func(c *stub) { c.Drain = 0 }, "n1 ok, n2 ok"},
 		"wait-healthy": {func(c *stub) { c.WaitHealthy = time.Minute }, "n1 ok, n2 ok"},
 		"no batches":   {func(c *stub) { c.Batch = 0 }, "n1 ok, n2 ok"},
-		"one batch":    {func(c *stub) { c.Batch = 3 }, "n1 ok, n2 ok"},
 		"failure":      {func(c *stub) { c.plan["n1 wait"] = []answer{is(wire.Failed)} }, "n1 failed, n2 skipped"},
 		"stop": {func(c *stub) {
 			c.plan["n1 wait"] = []answer{is(wire.OK).after(2 * time.Millisecond)}
@@ -54,12 +53,12 @@ func TestMemberIsBackWhenItAndTheListSaySo(t *testing.T) {
 		{left, nil, time.Minute, notBack + "member has left"},
 		{stillDown, []string{"alive"}, time.Minute, notBack + "http is down"},
 	} {
-		withStub(t, 2, plan{"n1 health": {tt.health}, "n2 health": {stillDown}}, func(c *stub) {
+		withStub(t, 1, plan{"n1 health": {tt.health}}, func(c *stub) {
 			c.Batch, c.KeepGoing, c.Drain = 1, true, second
 			if tt.list != nil {
 				c.lists(10*second, tt.list...)
 			}
-			c.want(tt.took, tt.want, "n2 ok")
+			c.want(tt.took, tt.want)
 		})
 	}
 }
@@ -102,7 +101,7 @@ func TestMembersOfABatchShareTheList(t *testing.T) {
 		c.Batch, c.Drain = 8, time.Second
 		calls := c.lists(time.Hour, "alive")
 		testutil.Require(t, c.Run(c.ctx))
-		testutil.Want(t, "calls", calls.Load(), 2) // before and after the scripts
+		testutil.Want(t, "calls", calls.Load(), 3) // before the scripts, and after each batch
 	})
 }
 
@@ -133,7 +132,7 @@ func TestNextDrainWaitsForTheLastMember(t *testing.T) {
 		defer runtest.After(30*time.Second, func() {
 			w.WantStarts("n1 deploy v1/0s", "n1 deploy v2/0s")
 			w.Hosts[1].Service.Install("v2")
-			w.Change(func() { w.Hosts[2].OnEnd = nil })
+			w.Change(func() { w.Hosts[2].OnEnd, w.Hosts[3].OnEnd = nil, nil })
 		})()
 		w.DrainOnly("v2/0s").Want("n1 ok", "n2 ok", "n3 ok")
 	})
