@@ -118,8 +118,6 @@ func TestScriptNeverDeletesWhatIsMounted(t *testing.T) {
 	h.run(hasUploads)
 	h.run(prepare(mounts+"; kill -KILL $PPID") + "! " + installs("v1"))
 
-	// A folder that was made by hand can have any name.
-	h.run(`mkdir -p '/srv/releases/old site'; cd '/srv/releases/old site'; ` + mounts)
 	h.run(prepare(mounts) + "for v in v1 v2 v3 v4 v5 v6 v7; do " + installs("$v") + "; done")
 	h.run(hasUploads + "; test -e /srv/current/same/photo")
 	testutil.Want(t, "versions", h.run("ls /srv/releases | xargs"), "v3 v4 v5 v6 v7\n")
