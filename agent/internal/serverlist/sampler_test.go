@@ -61,11 +61,11 @@ func TestServersAreSampledInTurn(t *testing.T) {
 
 func TestOnlyAFirewallLeavesOnePassingServer(t *testing.T) {
 	s := newSampling(t, "a b")
-	s.wantTurns("a", "ab")
+	s.wantTurns("aa", "ab")
 	testutil.Want(t, "before its test", s.OnlyPassing(), "")
-	s.wantTurns("ab", "ab")
+	s.wantTurns("bb", "ab")
 	testutil.Want(t, "with a wrong check", s.OnlyPassing(), "")
-	s.wantTurns("ba", "a")
+	s.wantTurns("ab", "a")
 	testutil.Want(t, "with a firewall", s.OnlyPassing(), "b")
 	s.see("a,drained b")
 	testutil.Want(t, "alone", s.OnlyPassing(), "")
