@@ -63,7 +63,7 @@ func TestOnlyAFirewallLeavesOnePassingServer(t *testing.T) {
 	s := newSampling(t, "a b")
 	s.wantTurns("aa", "ab")
 	testutil.Want(t, "before its test", s.OnlyPassing(), "")
-	s.wantTurns("bb", "ab")
+	s.wantTurns("abb", "ab")
 	testutil.Want(t, "with a wrong check", s.OnlyPassing(), "")
 	s.wantTurns("ab", "a")
 	testutil.Want(t, "with a firewall", s.OnlyPassing(), "b")
