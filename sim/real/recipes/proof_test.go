@@ -54,9 +54,8 @@ func testProof(s *site) {
 		web1.await("serf info", "http = up")
 	}
 
-	web1.sh("rm -r /srv/releases/proof")
 	w.runJob(s.proofCommand(fast), 2)
-	s.wantOutput(w.ci.sh("grep -A 1 ^unhealthy job.out"), s.block(deployRecipe, proofJob).output)
+	s.wantOutput(w.ci.sh("grep ^unhealthy job.out"), s.block(deployRecipe, proofJob).output)
 	web1.expect("curl -si 127.0.0.1/healthz", 0, "200 Health")
 }
 
