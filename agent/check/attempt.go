@@ -28,7 +28,13 @@ const (
 	quotedBytesMax = 200
 )
 
-// attempt tests the service that is advertised at addr once. It returns the reason if it fails.
+// redirect is the result of an attempt that has passed with a redirect to this target.
+type redirect string
+
+func (r redirect) Error() string { return "redirect to " + string(r) }
+
+// attempt tests the service that is advertised at addr once. It returns the reason if it fails, or
+// a redirect.
 func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
 	if c.command != "" {
 		return runProgram(ctx, procgroup.Words(c.command))
@@ -42,7 +48,11 @@ func (c Check) AttemptAt(ctx context.Context, addr netip.AddrPort) error {
 	if c.command != "" {
 		return errors.New("a program cannot test another host")
 	}
-	return c.connect(ctx, []netip.Addr{addr.Addr()}, addr)
+	err := c.connect(ctx, []netip.Addr{addr.Addr()}, addr)
+	if _, isRedirect := errors.AsType[redirect](err); isRedirect {
+		return nil
+	}
+	return err
 }
 
 // connect is attempt for a check without a program. It uses the first of hosts that accepts.
@@ -71,18 +81,21 @@ func (c Check) connect(ctx context.Context, hosts []netip.Addr, addr netip.AddrP
 	if err != nil {
 		return err
 	}
-	return judge(response)
+	return c.judge(response)
 }
 
-// judge returns the result of an attempt with this response. A redirect fails, because frameworks
-// and proxies send it without running the application's code.
-func judge(response *http.Response) error {
+// judge returns the result of an attempt with this response.
+func (c Check) judge(response *http.Response) error {
 	target, _, _ := strings.Cut(response.Header.Get("Location"), "?") // a query can have secrets
 	switch class := response.StatusCode / 100; {
-	case class == 2:
+	case class == 2, class == 3 && c.host == "" && target == "":
 		return nil
+	case class == 3 && c.host == "":
+		// A check with only a path cannot name the host or scheme that the server wants, so a
+		// redirect passes. A check with a URL can, so there a redirect fails.
+		return redirect(quote(target))
 	case class == 3 && target != "":
-		return fmt.Errorf("status %d, redirect to %s", response.StatusCode, quote(target))
+		return fmt.Errorf("status %d, %v", response.StatusCode, redirect(quote(target)))
 	}
 	return fmt.Errorf("status %d", response.StatusCode)
 }
@@ -90,8 +103,7 @@ func judge(response *http.Response) error {
 // get sends a request and returns the head of the response. It does without http.Client, whose
 // redirects, proxies and pools a check must not use.
 func get(conn net.Conn, host, path string) (*http.Response, error) {
-	// An application that redirects to HTTPS serves what a load balancer has received over HTTPS.
-	const request = "GET %s HTTP/1.1\r\nHost: %v\r\nX-Forwarded-Proto: https\r\n" +
+	const request = "GET %s HTTP/1.1\r\nHost: %v\r\n" +
 		"User-Agent: serf-check\r\nAccept: */*\r\nConnection: close\r\n\r\n"
 	if _, err := fmt.Fprintf(conn, request, path, host); err != nil {
 		return nil, err

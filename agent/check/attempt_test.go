@@ -50,11 +50,6 @@ func TestAttemptsOverTheNetwork(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	mux.HandleFunc("/unchanged", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotModified) })
-	mux.HandleFunc("/secure", func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("X-Forwarded-Proto") != "https" {
-			http.Redirect(w, r, "https://www.invalid/secure", http.StatusMovedPermanently)
-		}
-	})
 	mux.HandleFunc("/hung", func(_ http.ResponseWriter, r *http.Request) {
 		cancel()
 		<-r.Context().Done()
@@ -63,8 +58,8 @@ func TestAttemptsOverTheNetwork(t *testing.T) {
 	defer server.Close()
 	addr := netip.MustParseAddrPort(server.Listener.Addr().String())
 	for path, want := range map[string]string{
-		"": "", "/status/200": "", "/status/204?a=b": "", "/status/302": "status 302, redirect to /status/500", "/endless": "",
-		"/secure": "", "/unchanged": "status 304", "/status/400": "status 400", "/status/503": "status 503", "/hints": "status 502", "/other": "no HTTP response: ",
+		"": "", "/status/200": "", "/status/204?a=b": "", "/status/302": "redirect to /status/500", "/endless": "",
+		"/unchanged": "", "/status/400": "status 400", "/status/503": "status 503", "/hints": "status 502", "/other": "no HTTP response: ",
 	} {
 		err := Check{path: path}.attempt(t.Context(), addr)
 		wantReason(t, path, err, want)

@@ -254,6 +254,15 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 		// The attempt was aborted, or has tested a previous port, check or release.
 		return false
 	}
+	r, isRedirect := errors.AsType[redirect](failure)
+	if isRedirect {
+		// A proxy that redirects to HTTPS passes even while the application is down.
+		failure = nil
+		m.warnOfRedirect(s, r)
+	}
+	if failure == nil {
+		s.passedWith = r
+	}
 	wasHeld := s.held
 	if failure != nil && s.status.Up && m.intervalOf(s) < m.interval {
 		s.hurriedAt = time.Now()
@@ -264,6 +273,29 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 		m.logStatus(s)
 	}
 	return changed || s.held != wasHeld
+}
+
+// warnOfRedirect logs the first redirect of a check. The caller holds mu.
+func (m *Monitor) warnOfRedirect(s *service, r redirect) {
+	if !s.redirected {
+		s.redirected = true
+		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, which it does not follow; "+
+			"to test the service, exempt its path from the redirect, or use %[1]s=URL if this host serves the target", s.check.name, r)
+	}
+}
+
+// Redirects returns the target for each service that is up, and whose check has last passed with a
+// redirect. It is for serf doctor.
+func (m forRuns) Redirects() map[string]string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	targets := map[string]string{}
+	for name, s := range m.services {
+		if s.status.Up && s.passedWith != "" {
+			targets[name] = string(s.passedWith)
+		}
+	}
+	return targets
 }
 
 // warnOfIdleDrains logs each tag drain_NAME without a check once. The caller holds mu.

@@ -402,6 +402,7 @@ func takeLog(m *Monitor) string {
 
 func TestEachChangeIsLoggedOnce(t *testing.T) {
 	const idle = `WARN the tag drain_http drains nothing, because there is no check "http"; add the check, or delete the tag`
+	moved := func(context.Context) error { return redirect("/login") }
 	withFixture(t, hang, func(f *fixture) {
 		want := func(lines ...string) {
 			t.Helper()
@@ -410,8 +411,8 @@ func TestEachChangeIsLoggedOnce(t *testing.T) {
 		}
 		f.attempt(hang)
 		want("WARN is down: no result after 1s", "WARN is down: no result after 2s")
-		f.attempt(pass, pass, pass, pass)
-		want("is up")
+		f.attempt(moved, moved, moved, moved)
+		want("WARN passes with a redirect to /login, which it does not follow; to test the service, exempt its path from the redirect, or use http=URL if this host serves the target", "is up")
 		testutil.Require(t, f.update(map[string]string{"drain_http": "disk"}))
 		want("is drained: disk (up)")
 		f.attempt(fail, fail, fail, fail)
@@ -575,5 +576,24 @@ func TestOneRefusalIsAnOutageForCommandsOnly(t *testing.T) {
 		status := f.monitor.Statuses()[0]
 		testutil.Want(t, "no outage after a refusal", status.DownAt.IsZero(), false)
 		testutil.Want(t, "up", status.Up, true)
+	})
+}
+
+func TestRedirectIsKnownWhileItKeepsTheServiceUp(t *testing.T) {
+	moved := func(context.Context) error { return redirect("/login") }
+	withFixture(t, moved, func(f *fixture) {
+		want := func(what, target string) {
+			t.Helper()
+			testutil.Want(t, what, forRuns{f.monitor}.Redirects()["http"], target)
+		}
+		want("at the start", "/login")
+		f.attempt(fail)
+		want("after one failure", "/login")
+		f.attempt(fail, fail)
+		want("while down", "")
+		f.attempt(moved, moved)
+		want("when up again", "/login")
+		f.attempt(pass)
+		want("after the exemption", "")
 	})
 }

@@ -15,9 +15,14 @@ func (s *site) proofCommand(flags string) string {
 	return strings.Replace(s.printed(deployRecipe, proofJob), "-node", flags+" -node", 1)
 }
 
-// smallShop stands in for Django, which takes much longer to start.
-const smallShop = `def application(request, respond):
-    respond("200 Health", [])
+// smallShop stands in for Django, which takes much longer to start. Like a framework, it redirects
+// before it runs the code of a path.
+const smallShop = `import os
+def application(request, respond):
+    if os.path.exists("/etc/redirect"):
+        respond("301 Moved", [("Location", "https://www.example.com/")])
+    else:
+        respond("200 Health", [])
     return []
 `
 
@@ -26,6 +31,7 @@ var setUpMistakes = []struct{ name, make, correct string }{
 	{"wrong unit", "sed -i s/=shop/=nginx/ /etc/serf/apps/http.conf", "sed -i s/=nginx/=shop/ /etc/serf/apps/http.conf"},
 	{"wrong folder", "sed -i s,/srv,/srv/other, /etc/serf/apps/http.conf", "sed -i s,/other,, /etc/serf/apps/http.conf"},
 	{"reload", "sed -i 's/systemctl restart/systemctl reload/' " + installScript, "sed -i 's/systemctl reload/systemctl restart/' " + installScript},
+	{"redirect", "touch /etc/redirect", "rm /etc/redirect"},
 	{"web server responds", "touch /etc/respond", "rm /etc/respond"},
 }
 

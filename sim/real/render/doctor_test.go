@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -60,4 +61,20 @@ func TestDoctorWarnsOfAFirewallAtTheSecondServer(t *testing.T) {
 	webs[1].Host.Heal()
 	awaitDoctor(t, lb, "-check fails", false)
 	r.awaitLog("resolved: -check fails")
+}
+
+func TestDoctorWarnsWhileACheckPassesWithARedirect(t *testing.T) {
+	t.Parallel()
+	c := process.NewNetwork(t).NewCluster()
+	web := c.Add(process.Ours, portTag, "-check=http=/healthz")
+	var isExempt atomic.Bool
+	serveOn(t, web, func(w http.ResponseWriter, r *http.Request) {
+		if !isExempt.Load() {
+			http.Redirect(w, r, "https://www.example.com/healthz", http.StatusMovedPermanently)
+		}
+	})
+	c.Join(web)
+	awaitDoctor(t, web, "the check of http passes only with a redirect to https://www.example.com/healthz", true)
+	isExempt.Store(true)
+	awaitDoctor(t, web, "redirect", false)
 }

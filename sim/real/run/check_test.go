@@ -76,13 +76,16 @@ func TestChecksReachNginxBehindNAT(t *testing.T) {
 	a := host.NewAgent(process.Ours, "web1", flags...)
 	a.MustStart(t)
 	for name, want := range map[string]string{
-		"tcp": "up", "path": "down: status 301, .*", "tls": "up", "app": "up", "other": "down: no TLS handshake: .*",
+		"tcp": "up", "path": "up", "tls": "up", "app": "up", "other": "down: no TLS handshake: .*",
 		"plain": "down: status 301, redirect to https://www.example.com/healthz", "nat": "down: status 301, .*",
 	} {
 		s.awaitCheck(a, name, want)
 	}
 	s.write("dead", "")
 	s.awaitCheck(a, "tls", "down: status 502")
+	if n := strings.Count(a.Log(), "[WARN] agent: Check 'path' passes with a redirect to https://www.example.com/healthz"); n != 1 {
+		t.Errorf("got %d warnings about the redirect, want 1:\n%s", n, a.Log())
+	}
 }
 
 func TestHungServiceDoesNotDelayItsAgent(t *testing.T) {
