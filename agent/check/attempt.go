@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strings"
 	"time"
 
@@ -26,6 +27,8 @@ const (
 	restWait = 100 * time.Millisecond
 	// quotedBytesMax is the maximum length of the text of a service or program in a reason.
 	quotedBytesMax = 200
+	// redirectsMax is enough for a change of the host, the scheme and the final slash, and for TLS.
+	redirectsMax = 4
 )
 
 // redirect is the result of an attempt that has passed with a redirect to this target.
@@ -33,13 +36,75 @@ type redirect string
 
 func (r redirect) Error() string { return "redirect to " + string(r) }
 
-// attempt tests the service that is advertised at addr once. It returns the reason if it fails, or
-// a redirect.
+// badStatus is the status of a response that fails.
+type badStatus int
+
+func (s badStatus) Error() string { return fmt.Sprintf("status %d", int(s)) }
+
+// HTTPStatus tells serf render that the request has reached the server.
+func (s badStatus) HTTPStatus() int { return int(s) }
+
+// followed is the result of an attempt that has reached its path after a redirect.
+type followed struct {
+	via     redirect
+	failure error // nil for a pass
+}
+
+func (f followed) Error() string { return fmt.Sprintf("%v after a %v", f.failure, f.via) }
+
+// attempt tests the service that is advertised at addr once. It returns the reason if it fails, a
+// redirect, or followed.
 func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
 	if c.command != "" {
 		return runProgram(ctx, procgroup.Words(c.command))
 	}
-	return c.connect(ctx, hostAddrs(c.hostName(), addr.Addr()), addr)
+	hosts := hostAddrs(c.hostName(), addr.Addr())
+	err := c.connect(ctx, hosts, addr)
+	if r, isRedirect := errors.AsType[redirect](err); isRedirect {
+		return c.follow(ctx, hosts, addr, r)
+	}
+	return err
+}
+
+// follow asks this host again while redirects change only the scheme, the host name or the final
+// slash, because frameworks and proxies send those without running the application. It requests no
+// other page, such as a login, which may be slow or have a rate limit. It returns followed, or first
+// if it has not reached the path.
+func (c Check) follow(ctx context.Context, hosts []netip.Addr, addr netip.AddrPort, first redirect) error {
+	if deadline, ok := ctx.Deadline(); ok { // a slow page must not fail the attempt
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*3/4)
+		defer cancel()
+	}
+	path, _, _ := strings.Cut(c.path, "?")
+	query, target := c.path[len(path):], string(first)
+	for hop := range redirectsMax {
+		u, err := url.Parse(target)
+		if err != nil || strings.TrimSuffix(u.EscapedPath(), "/") != strings.TrimSuffix(path, "/") {
+			if hop > 0 {
+				return followed{via: first} // the application has sent this one
+			}
+			break
+		}
+		previous := c
+		c.path, c.host = cmp.Or(u.EscapedPath(), "/")+query, cmp.Or(u.Host, c.host)
+		c.isForwarded = c.isForwarded || u.Scheme == "https"
+		if c == previous { // the server ignores the header, and may serve HTTPS itself
+			port := cmp.Or(parsePort(u.Port()), 443)
+			if c.tls || u.Scheme != "https" || port == addr.Port() {
+				break
+			}
+			c.tls, c.urlPort = true, port
+		}
+		response, err := c.request(ctx, hosts, addr)
+		if err != nil {
+			break
+		}
+		if target = location(response); response.StatusCode/100 != 3 || target == "" {
+			return followed{first, Check{}.judge(response)}
+		}
+	}
+	return first
 }
 
 // AttemptAt tests the server at addr once, which may be on another host. It returns the reason if
@@ -57,13 +122,22 @@ func (c Check) AttemptAt(ctx context.Context, addr netip.AddrPort) error {
 
 // connect is attempt for a check without a program. It uses the first of hosts that accepts.
 func (c Check) connect(ctx context.Context, hosts []netip.Addr, addr netip.AddrPort) error {
+	response, err := c.request(ctx, hosts, addr)
+	if response == nil {
+		return err
+	}
+	return c.judge(response)
+}
+
+// request returns the head of the response, or nil if the check has no path.
+func (c Check) request(ctx context.Context, hosts []netip.Addr, addr netip.AddrPort) (*http.Response, error) {
 	raw, err := dial(ctx, hosts, cmp.Or(c.urlPort, addr.Port()))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer raw.Close()
 	if c.path == "" {
-		return nil
+		return nil, nil
 	}
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
 	conn := raw
@@ -72,21 +146,27 @@ func (c Check) connect(ctx context.Context, hosts []netip.Addr, addr netip.AddrP
 		secure := tls.Client(raw, &tls.Config{ServerName: c.hostName(), InsecureSkipVerify: true})
 		defer secure.Close()
 		if err := secure.Handshake(); err != nil {
-			return fmt.Errorf("no TLS handshake: %s", quote(err.Error()))
+			return nil, fmt.Errorf("no TLS handshake: %s", quote(err.Error()))
 		}
 		conn = secure
 	}
 	advertised := netip.AddrPortFrom(addr.Addr().WithZone(""), addr.Port())
-	response, err := get(conn, cmp.Or(c.host, advertised.String()), c.path)
-	if err != nil {
-		return err
+	headers := "Host: " + cmp.Or(c.host, advertised.String())
+	if c.isForwarded {
+		headers += "\r\nX-Forwarded-Proto: https"
 	}
-	return c.judge(response)
+	return get(conn, headers, c.path)
+}
+
+// location returns the target of a redirect without its query, which can have secrets.
+func location(response *http.Response) string {
+	target, _, _ := strings.Cut(response.Header.Get("Location"), "?")
+	return target
 }
 
 // judge returns the result of an attempt with this response.
 func (c Check) judge(response *http.Response) error {
-	target, _, _ := strings.Cut(response.Header.Get("Location"), "?") // a query can have secrets
+	target := location(response)
 	switch class := response.StatusCode / 100; {
 	case class == 2, class == 3 && c.host == "" && target == "":
 		return nil
@@ -95,17 +175,17 @@ func (c Check) judge(response *http.Response) error {
 		// redirect passes. A check with a URL can, so there a redirect fails.
 		return redirect(quote(target))
 	case class == 3 && target != "":
-		return fmt.Errorf("status %d, %v", response.StatusCode, redirect(quote(target)))
+		return fmt.Errorf("%w, %v", badStatus(response.StatusCode), redirect(quote(target)))
 	}
-	return fmt.Errorf("status %d", response.StatusCode)
+	return badStatus(response.StatusCode)
 }
 
 // get sends a request and returns the head of the response. It does without http.Client, whose
 // redirects, proxies and pools a check must not use.
-func get(conn net.Conn, host, path string) (*http.Response, error) {
-	const request = "GET %s HTTP/1.1\r\nHost: %v\r\n" +
+func get(conn net.Conn, headers, path string) (*http.Response, error) {
+	const request = "GET %s HTTP/1.1\r\n%s\r\n" +
 		"User-Agent: serf-check\r\nAccept: */*\r\nConnection: close\r\n\r\n"
-	if _, err := fmt.Fprintf(conn, request, path, host); err != nil {
+	if _, err := fmt.Fprintf(conn, request, path, headers); err != nil {
 		return nil, err
 	}
 	r := bufio.NewReader(io.LimitReader(conn, responseBytesMax))

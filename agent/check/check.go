@@ -24,6 +24,8 @@ type Check struct {
 	host    string // as written, with or without a port
 	urlPort uint16
 	tls     bool
+
+	isForwarded bool // asks as a load balancer that has received HTTPS; see follow
 }
 
 // Parse returns the checks in texts of the forms NAME=tcp, NAME=/PATH, NAME=URL and

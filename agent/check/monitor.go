@@ -254,6 +254,7 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 		// The attempt was aborted, or has tested a previous port, check or release.
 		return false
 	}
+	failure = s.resolve(failure)
 	r, isRedirect := errors.AsType[redirect](failure)
 	if isRedirect {
 		// A proxy that redirects to HTTPS passes even while the application is down.
@@ -279,8 +280,8 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 func (m *Monitor) warnOfRedirect(s *service, r redirect) {
 	if !s.redirected {
 		s.redirected = true
-		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, which it does not follow; "+
-			"to test the service, exempt its path from the redirect, or use %[1]s=URL if this host serves the target", s.check.name, r)
+		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, after which it cannot test the service; "+
+			"exempt its path from the redirect, or use %[1]s=URL if this host serves the target", s.check.name, r)
 	}
 }
 

@@ -412,7 +412,7 @@ func TestEachChangeIsLoggedOnce(t *testing.T) {
 		f.attempt(hang)
 		want("WARN is down: no result after 1s", "WARN is down: no result after 2s")
 		f.attempt(moved, moved, moved, moved)
-		want("WARN passes with a redirect to /login, which it does not follow; to test the service, exempt its path from the redirect, or use http=URL if this host serves the target", "is up")
+		want("WARN passes with a redirect to /login, after which it cannot test the service; exempt its path from the redirect, or use http=URL if this host serves the target", "is up")
 		testutil.Require(t, f.update(map[string]string{"drain_http": "disk"}))
 		want("is drained: disk (up)")
 		f.attempt(fail, fail, fail, fail)
@@ -576,6 +576,17 @@ func TestOneRefusalIsAnOutageForCommandsOnly(t *testing.T) {
 		status := f.monitor.Statuses()[0]
 		testutil.Want(t, "no outage after a refusal", status.DownAt.IsZero(), false)
 		testutil.Want(t, "up", status.Up, true)
+	})
+}
+
+func TestFailureAfterARedirectCountsOnceThePathHasWorked(t *testing.T) {
+	works := func(context.Context) error { return followed{via: "https://a/up"} }
+	broken := func(context.Context) error { return followed{"https://a/up", badStatus(500)} }
+	withFixture(t, broken, func(f *fixture) {
+		f.attempt(broken, broken, broken)
+		testutil.Want(t, "at first", f.monitor.Statuses()[0].String(), "up")
+		f.attempt(works, broken, broken, broken)
+		testutil.Want(t, "later", f.monitor.Statuses()[0].String(), "down: status 500 after a redirect to https://a/up")
 	})
 }
 
