@@ -130,6 +130,10 @@ func TestOnlyTheWayBackReusesAnEarlierBuild(t *testing.T) {
 	s.publish(s.archive("index.php", "rebuilt"))
 	s.wantSilence("v1")
 	s.want("ls -L srv/current/", "absolute index.php rebuilt")
+	s.sh("touch srv/current/upload; mkdir srv/releases/own; touch srv/releases/own/upload")
+	s.wantNote("http", "own", "reusing")
+	s.wantSilence("v1")
+	s.sh("rm srv/current/upload srv/releases/own/upload")
 
 	s.kind = "same"
 	s.publish(s.archive("rebuilt", "index.php"))
@@ -146,7 +150,7 @@ func TestOnlyTheWayBackReusesAnEarlierBuild(t *testing.T) {
 	s.wantNote("http", "v1", "its archive is not available")
 	s.kind = "new"
 	s.respond.Store(new(func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) }))
-	s.wantNote("http", "v1", "its archive is not available")
+	s.wantFailure("http", "v1", "status 404")
 	s.wantFailure("http", "v2", "status 404")
 
 	s.publish(s.archive("index.php", "third"))
