@@ -123,7 +123,7 @@ func (i *installer) observe(now time.Time) {
 	checks := s.runs.ChecksOf(i.service)
 	for _, c := range checks {
 		h.Maintenance = c.Maintenance != ""
-		h.Check = release.Check{Up: c.Up, Down: c.IsDown(), PassedAt: c.PassedAt, FailedAt: c.FailedAt, DownAt: c.DownAt}
+		h.Check = release.Check{Up: c.Up, Down: c.IsDown(), PassedAt: c.PassedAt, FailedAt: c.FailedAt, DownAt: c.DownAt, ExitedAt: c.ExitedAt}
 		if c.Reason != "" {
 			h.Check.Problem = runmember.DescribeCheck(c)
 		}
