@@ -1,6 +1,7 @@
 package serverlist
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 	"time"
@@ -146,14 +147,21 @@ func (s *Sampler) Record(server Server, failure error) bool {
 // check stays wrong until another server passes, because it may fail everywhere.
 func (s *Sampler) IsCheckWrong() bool { return s.isCheckWrong }
 
-// OnlyPassing returns the name of the server that passes the check if all others fail it, or "".
+// OnlyPassing returns the name of the server that passes the check if no other responds, or "".
 // Unlike a wrong check, a firewall lets some servers pass.
 func (s *Sampler) OnlyPassing() string {
-	passing := slices.DeleteFunc(slices.Clone(s.samples), func(e *sample) bool { return e.failure != nil })
-	if len(passing) != 1 || len(s.samples) == 1 || !passing[0].hasPassed {
+	passing := slices.DeleteFunc(slices.Clone(s.samples), (*sample).isUnreached)
+	if len(passing) != 1 || len(s.samples) == 1 || !passing[0].hasPassed || passing[0].failure != nil {
 		return ""
 	}
 	return passing[0].name
+}
+
+// isUnreached is false for any HTTP status. A server may answer its health path only for its own
+// host, and a load balancer does not hide such a response from visitors.
+func (e *sample) isUnreached() bool {
+	var status interface{ HTTPStatus() int }
+	return e.failure != nil && !errors.As(e.failure, &status)
 }
 
 // Failures returns the servers that have failed failuresToWarn attempts in a row.
