@@ -56,6 +56,10 @@ func (h *Handlers) runScript(ctx context.Context, r runRequest) runResult {
 	return h.shell.run(ctx, r)
 }
 
+// responseWaitMax limits the wait for the background jobs of a query's script, during which other
+// events wait too.
+const responseWaitMax = 5 * time.Second
+
 // run runs r until it ends. The end of ctx ends the script with all its processes; run then returns
 // only when none of them is left.
 func (s *shell) run(ctx context.Context, r runRequest) runResult {
@@ -97,7 +101,7 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 		select {
 		case <-read:
 		case <-ctx.Done():
-		case <-time.After(time.Until(r.respondBy)*3/4 - outputWait):
+		case <-time.After(min(time.Until(r.respondBy)*3/4, responseWaitMax) - outputWait):
 		}
 	}
 	held := p.awaitEnd(read, outputWait)
