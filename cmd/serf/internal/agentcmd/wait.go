@@ -142,11 +142,9 @@ func (a *agentProcess) onLateSignal(s os.Signal) (forceExit bool) {
 // stopped. It returns an error after a second signal, a failed leave or leave_timeout.
 func (a *agentProcess) leave(ctx context.Context) error {
 	a.out.output("Gracefully shutting down agent...")
-	a.notifier.stopping("leaving the cluster", backlogTimeout+a.config.LeaveTimeout+stopTimeout)
-	// This comes before the leave, because scripts may need the agent.
-	if a.awaitHandlers(backlogTimeout, a.handlers.AwaitUserEvents); a.forceExit {
-		return errStopped
-	}
+	a.notifier.stopping("leaving the cluster", a.config.LeaveTimeout+stopTimeout)
+	// The leave comes first, because load balancers must not keep using a host that shuts down.
+	defer func(end time.Time) { a.awaitHandlers(time.Until(end), a.handlers.AwaitUserEvents) }(time.Now().Add(backlogTimeout))
 	timeout := time.NewTimer(a.config.LeaveTimeout)
 	defer timeout.Stop()
 	ctx, cancel := context.WithTimeout(ctx, a.config.LeaveTimeout)
@@ -187,9 +185,9 @@ func (a *agentProcess) startHandlers() {
 	a.handlers = handler.Start(a.agent, a.log, handlers, options)
 }
 
-// backlogTimeout is how long the user events that wait for a handler may delay a leave. The script
-// in front of them may be waiting for this process to exit.
-const backlogTimeout = 15 * time.Second
+// backlogTimeout is how long the user events that wait for a handler may delay the exit after a
+// signal. Docker kills after 10 s, and the script in front of them may be waiting for that exit.
+const backlogTimeout = 8 * time.Second
 
 // stopHandlers lets running scripts continue without the agent. With handler_timeout, only the
 // agent can kill scripts that run too long. It then waits for handlersTimeout or a second signal,
