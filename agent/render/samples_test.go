@@ -22,9 +22,7 @@ func TestEachServerThatFailsTheCheckIsReported(t *testing.T) {
 	s.c.isSick.Store(true)
 	awaitList("http", failsFor("c", ""))
 	s.b.isSick.Store(true)
-	both := failsFor("b", "; it also fails for c")
-	both.OnlyReached = "a"
-	awaitList("http", both)
+	awaitList("http", failsFor("b", "; it also fails for c"))
 	wantFile(t, s.options.Out, "a b c ")
 	s.b.isSick.Store(false)
 	awaitList("http", failsFor("c", ""))
