@@ -27,8 +27,8 @@ const (
 	restWait = 100 * time.Millisecond
 	// quotedBytesMax is the maximum length of the text of a service or program in a reason.
 	quotedBytesMax = 200
-	// redirectsMax is enough for a change of the host, the scheme and the final slash, and for TLS.
-	redirectsMax = 4
+	// redirectsMax is enough for a change of the host, the scheme and the final slash.
+	redirectsMax = 3
 )
 
 // redirect is the result of an attempt that has passed with a redirect to this target.
@@ -66,7 +66,7 @@ func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
 	return err
 }
 
-// follow asks this host again while redirects change only the scheme, the host name or the final
+// follow asks this port again while redirects change only the scheme, the host name or the final
 // slash, because frameworks and proxies send those without running the application. It requests no
 // other page, such as a login, which may be slow or have a rate limit. It returns followed, or first
 // if it has not reached the path.
@@ -89,12 +89,10 @@ func (c Check) follow(ctx context.Context, hosts []netip.Addr, addr netip.AddrPo
 		previous := c
 		c.path, c.host = cmp.Or(u.EscapedPath(), "/")+query, cmp.Or(u.Host, c.host)
 		c.isForwarded = c.isForwarded || u.Scheme == "https"
-		if c == previous { // the server ignores the header, and may serve HTTPS itself
-			port := cmp.Or(parsePort(u.Port()), 443)
-			if c.tls || u.Scheme != "https" || port == addr.Port() {
-				break
-			}
-			c.tls, c.urlPort = true, port
+		if c == previous {
+			// The server ignores the header. Port 443 is no alternative, because it may belong to a
+			// load balancer, which would let another server respond.
+			break
 		}
 		response, err := c.request(ctx, hosts, addr)
 		if err != nil {

@@ -92,7 +92,7 @@ func TestOnlyARedirectToTheSamePathIsFollowed(t *testing.T) {
 	}))
 	defer plain.Close()
 	for path, want := range map[string]string{
-		"/": "redirect to /login", "/deaf": "redirect to https", "/tls": "status 404 after", "/up": "status 502 after",
+		"/": "redirect to /login", "/deaf": "redirect to https", "/tls": "redirect to https", "/up": "status 502 after",
 		"/slash": "status 502 after", "/slash?a=b": "<nil> after", "/private": "<nil> after",
 	} {
 		wantReason(t, path, Check{path: path}.attempt(t.Context(), netip.MustParseAddrPort(plain.Listener.Addr().String())), want)
