@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"serf/agent/internal/procgroup"
 	"serf/agent/internal/runlink"
@@ -193,6 +194,10 @@ func (d direct) newRequest(handler Handler, s runlink.Script, o *Options) (kind 
 	env, notes := signedEnvironment(kind, self, s, o.ExtraEnvironment)
 	d.h.logReplaced(kind, notes)
 	r = runRequest{script: script, env: env, stdin: appendText(nil, e), keep: responseBytesMax, split: o.AnswerStdoutOnly}
+	if !utf8.Valid(s.Payload) || slices.Contains(s.Payload, 0) {
+		// A newline would damage binary data. Text needs it, or "while read" would skip the last line.
+		r.stdin = s.Payload
+	}
 	if o.JSON && kind == signedKind {
 		v := eventJSON{Event: signedKind, Self: toJSON(self)}
 		v.setMessage(s.Name, s.Payload)

@@ -20,6 +20,8 @@ import (
 type Command struct {
 	Name    string
 	Payload []byte
+	// IsPrivate makes the members log only the size of Payload. Older members log its beginning.
+	IsPrivate bool
 	// Members has the status of each selected member by its name.
 	Members map[string]string
 	// Tags are the filters that the members must match: see CompileFilter. Each checks them itself.

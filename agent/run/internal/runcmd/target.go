@@ -226,6 +226,7 @@ func (t *target) authorizeStart(last bool) *wire.Reply {
 	t.start = t.newRequest(t.startStep())
 	t.start.Signature, t.start.WaitHealthy, t.start.HealthyFor = q.Signature, q.WaitHealthy, q.HealthyFor
 	t.start.Challenge, t.start.Payload, t.start.Proof = answer.Challenge, r.Payload, proof
+	t.start.IsPrivate = r.IsPrivate
 	t.start.Purpose, t.start.HasWorked, t.start.Balancers = t.install.Purpose, t.install.HasWorked, t.balancers
 	return nil
 }

@@ -137,7 +137,7 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		return false
 	}
 	s.ledger.add(in.key(), r)
-	s.logRun(r, "started %s from %v: %s", by, in.origin.Addr, quotePayload(in.Payload))
+	s.logRun(r, "started %s from %v: %s", by, in.origin.Addr, quotePayload(in.Payload, in.IsPrivate))
 	if in.WaitHealthy > 0 {
 		r.otherCauses = new(OtherCauses)
 	}
@@ -164,7 +164,10 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 	return true
 }
 
-func quotePayload(payload []byte) string {
+func quotePayload(payload []byte, isPrivate bool) string {
+	if isPrivate {
+		return fmt.Sprintf("%d bytes from a file", len(payload))
+	}
 	if len(payload) > loggedBytesMax {
 		return fmt.Sprintf("%q and %d more bytes", payload[:loggedBytesMax], len(payload)-loggedBytesMax)
 	}

@@ -115,8 +115,9 @@ type Request struct {
 	Hold      time.Duration // limits the delay of the reply; in a cancel, the whole exchange
 
 	// Start.
-	Payload []byte
-	Proof   []byte // signature of StartMessage; in a cancel, of CancelMessage
+	Payload   []byte
+	IsPrivate bool   `codec:",omitempty"` // the payload must not be logged
+	Proof     []byte // signature of StartMessage; in a cancel, of CancelMessage
 
 	// Wait. With Seen, the member sends output while the script runs, and replies as soon as it has
 	// something new.
