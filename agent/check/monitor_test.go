@@ -567,14 +567,14 @@ func TestResultBeforeStartIsAnnounced(t *testing.T) {
 	})
 }
 
-func TestTwoRefusalsShowAnExit(t *testing.T) {
+func TestARefusalShowsAnExit(t *testing.T) {
 	refused := func(context.Context) error { return fmt.Errorf("10.0.0.1:80: %w", syscall.ECONNREFUSED) }
 	withFixture(t, pass, func(f *fixture) {
-		f.attempt(fail, fail, pass, refused, pass)
-		testutil.Want(t, "no exit after errors or a restart", f.monitor.Statuses()[0].ExitedAt.IsZero(), true)
-		f.attempt(refused, refused)
+		f.attempt(fail, fail, pass)
+		testutil.Want(t, "no exit after errors", f.monitor.Statuses()[0].ExitedAt.IsZero(), true)
+		f.attempt(refused)
 		status := f.monitor.Statuses()[0]
-		testutil.Want(t, "no exit after two refusals", status.ExitedAt.IsZero(), false)
+		testutil.Want(t, "no exit after a refusal", status.ExitedAt.IsZero(), false)
 		testutil.Want(t, "up", status.Up && status.DownAt.IsZero(), true)
 	})
 }
