@@ -22,7 +22,7 @@ func TestEachServerThatFailsTheCheckIsReported(t *testing.T) {
 	s.c.isSick.Store(true)
 	awaitList("http", failsFor("c", ""))
 	s.b.isSick.Store(true)
-	awaitList("http", failsFor("b", "; it also fails for c"))
+	awaitList("http", failsFor("b", "; it also fails for c")) // a status proves that b and c are reached
 	wantFile(t, s.options.Out, "a b c ")
 	s.b.isSick.Store(false)
 	awaitList("http", failsFor("c", ""))
