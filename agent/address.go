@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"serf/agent/internal/hostaddr"
+	"serf/agent/internal/netaddr"
 	"serf/transport"
 )
 
@@ -15,16 +17,17 @@ import (
 var errNoBind = errors.New(`agent: no bind address: set Config.Bind, ` +
 	`for example to netip.MustParseAddrPort("0.0.0.0:0") for a free port of all interfaces`)
 
-// errPublic begins like the error of HashiCorp Serf on such a host.
+// errPublic is the error of an agent without a key that would choose a public address. It begins
+// like the error of HashiCorp Serf on such a host.
 var errPublic = errors.New("no private IP address found, and explicit IP not provided: " +
-	"without an encryption key, any host on the internet could join; set a key, or the address to bind")
+	"without an encryption key, any host on the internet could join")
 
-// isPrivateOnly reports whether an agent at bound must keep hosts on the internet out, because no
-// key does, and nobody has chosen its address.
+// isPrivateOnly reports whether an agent at bound must ignore hosts on the internet: it has no key,
+// and no setting names a public address. A private address is no such setting, because the host may
+// have a public one too, or its provider may forward one to it.
 func (c Config) isPrivateOnly(bound netip.AddrPort) bool {
-	isChosen := c.Transport != nil || bound.Addr() != netip.IPv4Unspecified() ||
-		namesHost(c.Cluster.Swim.Advertise) || c.AdvertiseNetwork.IsValid()
-	return !isChosen && c.Keyring.Len() == 0
+	named := []netip.Addr{bound.Addr(), c.Cluster.Swim.Advertise.Addr(), c.AdvertiseNetwork.Addr()}
+	return c.Keyring.Len() == 0 && c.Transport == nil && !slices.ContainsFunc(named, netaddr.IsPublic)
 }
 
 // bindAddr returns the address to bind for Config.Bind. Package net gives ":8401" no IP address,

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/logtext"
+	"serf/agent/internal/netaddr"
 	"serf/agent/internal/nss"
 	"serf/membership"
 	"serf/swim"
@@ -17,20 +19,21 @@ import (
 	"serf/transport/sockerr"
 )
 
-// joinFailure returns the error for an address that did not respond to a request with label.
-func joinFailure(f membership.JoinFailure, label string) error {
-	return fmt.Errorf("failed to join %s: %w%s", f.Target.Addr, logtext.Reason(f.Err), joinHint(f, label)+busyHint(f.Err))
-}
-
-// busyHint returns a further cause for a stream that the peer has closed, or "".
-//
-// Hundreds of agents behind one address join a seed at the same moment. The seed closes the streams
-// above its limit, just like another program would.
-func busyHint(err error) string {
-	if errors.Is(err, io.EOF) || sockerr.Reset(err) {
-		return " (or the peer is at its limit of streams; try again)"
+// joinFailure returns the error for an address that did not respond to a request with label. local
+// is the address of this agent.
+func joinFailure(f membership.JoinFailure, label string, local netip.Addr) error {
+	hint := joinHint(f, label)
+	if errors.Is(f.Err, io.EOF) || sockerr.Reset(f.Err) {
+		// Hundreds of agents behind one address join a seed at the same moment. The seed closes the
+		// streams above its limit, just like another program would.
+		hint += " (or the peer is at its limit of streams; try again)"
+		// Behind NAT, a request to a public address also comes from one.
+		if netaddr.IsPublic(local) || netaddr.IsPublic(f.Target.Addr.Addr()) {
+			hint = " (an agent without an encryption key ignores public addresses; " +
+				"set a key on all agents, or join their private addresses)" + strings.Replace(hint, "(", "(or ", 1)
+		}
 	}
-	return ""
+	return fmt.Errorf("failed to join %s: %w%s", f.Target.Addr, logtext.Reason(f.Err), hint)
 }
 
 // outageHint returns a further cause for a name that was not found, or "".
