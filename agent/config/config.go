@@ -26,8 +26,8 @@ type Config struct {
 	EncryptCipher  string // aes-gcm or xchacha20-poly1305
 	KeyringFile    string // JSON list of such keys; the first one is primary
 	// EncryptKeySeeds reports that EncryptKey comes from a separate file or the environment, and
-	// not from the configuration. Such a key creates a missing keyring file, and is ignored if the
-	// file exists.
+	// not from the configuration. Unlike the key in the configuration, such a key may differ from the
+	// keys of a keyring file even if the agent has no record of it: see LoadKeys.
 	EncryptKeySeeds bool
 
 	ClusterLabel     string // label of all gossip; empty: none
@@ -129,6 +129,8 @@ type Config struct {
 	SwitchedOff []string
 	// Ignored has the warnings of Load, such as about skipped text. InputWarnings includes them.
 	Ignored []string
+
+	skipped []skippedProtection // for CheckProtections
 }
 
 // MDNS is the object "mdns" of the configuration file.

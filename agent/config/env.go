@@ -329,8 +329,6 @@ func (k key) envMistake(text string) string {
 	switch {
 	case isQuoted(strings.TrimSpace(text)) && k.name != "event_handlers": // a shell removes those
 		return "is in quotation marks, which are part of the value; remove them, for example from the environment file"
-	case text == "" && (k.secret || k.secretOf != ""):
-		return "is empty and has no effect; set it, or remove it"
 	case strings.Contains(text, " #") && !k.secret && k.name != "event_handlers":
 		return "seems to end with a comment, which is part of the value; put the comment on a line of its own"
 	case k.kind() == kindTags && !strings.HasPrefix(strings.TrimSpace(text), "{"):

@@ -131,10 +131,11 @@ var configSuffixes = []string{".json", ".json.txt", ".jsonc", ".json5", ".jsn", 
 
 // ignoredFiles returns warnings about the entries of dir that look like a configuration but are not
 // read, or about all of them if none is read. Those in paths, and those that c names, are in use.
-func (c Config) ignoredFiles(dir string, paths []string) (warnings []string) {
+// misnamed has the paths of the files among them.
+func (c Config) ignoredFiles(dir string, paths []string) (warnings, misnamed []string) {
 	entries, _ := os.ReadDir(dir) // none if dir is a file
 	if len(entries) == 0 {
-		return nil
+		return nil, nil
 	}
 	isOwn := func(path string) bool { return c.ownFiles().keyOf(path, "") != "" }
 	read, _ := filesOf(dir)
@@ -149,6 +150,7 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings []string) {
 		}
 		looksLikeConfig := slices.ContainsFunc(configSuffixes, func(s string) bool { return strings.HasSuffix(strings.ToLower(name), s) })
 		if !isDir(path) && (looksLikeConfig || len(read) == 0) {
+			misnamed = append(misnamed, path)
 			warnings = append(warnings, fmt.Sprintf("ignoring %s, because only *.json files of a directory are read; "+
 				"if it is a configuration, write it in JSON and rename it", journal.QuoteUnprintable(path)))
 		} else if inner, _ := filesOf(path); isDir(path) && len(slices.DeleteFunc(inner, isOwn)) > 0 {
@@ -156,7 +158,7 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings []string) {
 				"if they are configurations, add a -config-dir for them", journal.QuoteUnprintable(path)))
 		}
 	}
-	return firstWarnings(warnings)
+	return firstWarnings(warnings), misnamed
 }
 
 func sameFile(a, b string) bool {
@@ -166,8 +168,8 @@ func sameFile(a, b string) bool {
 }
 
 // ignoredValues returns warnings about keys whose last value in the layers is empty or zero, which
-// means "not set", although c has another one. An empty secret is reported in any case: it usually
-// comes from a variable that is not set, and leaves the agent without protection.
+// means "not set", although c has another one. An empty secret in a file is reported in any
+// case, because a template may have lacked its value. CheckProtections covers the overrides.
 func (c Config) ignoredValues(files, overrides []Layer) (warnings []string) {
 	for _, k := range keys {
 		var last any
@@ -181,7 +183,9 @@ func (c Config) ignoredValues(files, overrides []Layer) (warnings []string) {
 		switch {
 		case !k.isUnset(last):
 			// The last value takes effect, or no layer has the key.
-		case k.secret || (k.secretOf != "" && inOverride):
+		case k.protects && inOverride:
+			// Either another source has the protection, or the start fails.
+		case k.secret:
 			warnings = append(warnings, fmt.Sprintf("ignoring %s because it is empty; check for a variable that is not set, or remove it", k.displayName()))
 		case k.kind() == kindList && effective.Len() > 0:
 			warnings = append(warnings, fmt.Sprintf("ignoring the empty list of %s, because lists are appended; remove the earlier elements where they are set",

@@ -35,25 +35,31 @@ func (c Config) LoadKeys(key []byte) (keys [][]byte, create bool, err error) {
 		return nil, false, fmt.Errorf("invalid %s: %s", keyNamed("keyring_file").displayName(), file.Redacted)
 	case key != nil && !exists(c.KeyringFile):
 		return [][]byte{key}, true, nil
-	case key != nil && !c.EncryptKeySeeds:
-		return nil, false, scriptError("Encryption key not allowed while using a keyring")
 	}
 	ring, err := readKeyring(c.KeyringFile)
 	if err != nil {
 		return nil, false, err
 	}
 	isKey := func(stored []byte) bool { return bytes.Equal(stored, key) }
-	if key != nil && !slices.ContainsFunc(ring.Keys(), isKey) && keystore.IsNew(c.KeyringFile, key) {
-		return nil, false, fmt.Errorf("the configured encryption key has changed, but is not in %s; "+
-			"to use it, delete that file; otherwise restore the previous key", c.KeyringFile)
+	if key == nil || slices.ContainsFunc(ring.Keys(), isKey) {
+		return ring.Keys(), false, nil
+	}
+	remedy := fmt.Sprintf("to use the configured key, delete %s; otherwise restore the key of the cluster", c.KeyringFile)
+	switch record := keystore.Recall(c.KeyringFile, key); {
+	case record == keystore.New:
+		return nil, false, withHints(errors.New("the configured encryption key is new, and is not in the keyring file"), remedy)
+	case record == keystore.Unknown && !c.EncryptKeySeeds:
+		// HashiCorp Serf cannot have started with both, so one of them was added since.
+		return nil, false, withHints(scriptError("Encryption key not allowed while using a keyring"),
+			fmt.Sprintf("to use the configured key, delete %s; otherwise remove encrypt_key (-encrypt)", c.KeyringFile))
 	}
 	return ring.Keys(), false, nil
 }
 
-// NoteKey records that the agent starts with key in its configuration. LoadKeys then notices a
-// change of that key.
+// NoteKey records that the agent starts with key in its configuration, which may be nil. LoadKeys
+// then notices a change of that key. Call it before agent.Start.
 func (c Config) NoteKey(key []byte) error {
-	if key == nil || c.KeyringFile == "" {
+	if c.KeyringFile == "" {
 		return nil
 	}
 	return keystore.NoteConfigured(c.KeyringFile, key)

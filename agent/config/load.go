@@ -37,8 +37,17 @@ func Load(paths []string, overrides ...Layer) (Config, error) {
 	c := Default().Merge(slices.Concat(layers, overrides)...)
 	ignored = append(ignored, c.overwrittenFiles(inputs)...)
 	c.SwitchedOff = switchedOff(layers, overrides)
+	for _, f := range inputs {
+		if len(f.warnings) > 0 {
+			c.skipped = append(c.skipped, protectionsIn(f.path, "write the setting once, before the } that ends the JSON object")...)
+		}
+	}
 	for _, path := range paths {
-		ignored = append(ignored, c.ignoredFiles(path, paths)...)
+		warnings, misnamed := c.ignoredFiles(path, paths)
+		ignored = append(ignored, warnings...)
+		for _, path := range misnamed {
+			c.skipped = append(c.skipped, protectionsIn(path, "write that file in JSON and end its name with .json, or move it away")...)
+		}
 	}
 	c.Ignored = append(ignored, c.ignoredValues(layers, overrides)...)
 	return c, nil

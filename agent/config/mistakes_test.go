@@ -81,7 +81,6 @@ func TestValuesWithoutEffectCauseWarnings(t *testing.T) {
 	checkInputs(t,
 		inFile(string(printed), ""),
 		inFile(`{"encrypt_key": ""}`, "ignoring 'encrypt_key' (-encrypt) because it is empty"),
-		input{flags: Layer{"encrypt_key_file": ""}, want: "(-encrypt-file) because it is empty"},
 		inFile(`{"reconnect_timeout": "0s"}`, `ignoring the value "0s" of 'reconnect_timeout' (-reconnect-timeout), which means "not set", so "24h0m0s" applies`),
 		inFile(`{"protocol": -1}`, `so "5" applies`),
 		inFile(`{"restart_grace": "0s", "retry_max_attempts": 0}`, ""),
@@ -129,7 +128,6 @@ func TestMistakesInVariablesCauseWarnings(t *testing.T) {
 		`SERF_AGENT_TAGS=role=web dc=east`:   `several tags in the value of "role"`,
 		`SERF_AGENT_TAGS=role=web,role=db`:   `sets "role" more than once`,
 		`SERF_AGENT_NODE_NAME=web1 # unique`: "seems to end with a comment",
-		`SERF_AGENT_ENCRYPT_KEY=`:            "is empty and has no effect",
 		`SERF_RETRY_JOIN=a`:                  "did you mean SERF_AGENT_RETRY_JOIN?",
 		`serf_agent_bind=a`:                  "did you mean SERF_AGENT_BIND?",
 

@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"serf/agent"
@@ -10,19 +11,39 @@ import (
 )
 
 func TestOnlyANewKeyBesideTheKeyringIsAnError(t *testing.T) {
-	key := func(b byte) []byte { return bytes.Repeat([]byte{b}, 16) }
-	c := Config{KeyringFile: filepath.Join(t.TempDir(), "keyring.json"), EncryptKeySeeds: true}
-	testutil.Require(t, agent.CreateKeyringFile(c.KeyringFile, [][]byte{key(2)}))
-	for _, start := range []struct {
-		name       string
-		configured byte
-		fails      bool
-	}{{"first start, after a rotation", 1, false}, {"new key", 3, true}, {"again", 3, true}, {"restored", 1, false}, {"current", 2, false}} {
-		keys, _, err := c.LoadKeys(key(start.configured))
-		testutil.Want(t, start.name, err != nil, start.fails)
-		if err == nil {
-			testutil.Require(t, c.NoteKey(key(start.configured)))
-			testutil.Want(t, start.name, keys[0][0], 2)
+	const none, old, current, other = 0, 1, 2, 3
+	const isNew, isNotAllowed = "is new, and is not in the keyring file", "not allowed while using a keyring"
+	key := func(b byte) []byte {
+		if b == none {
+			return nil
+		}
+		return bytes.Repeat([]byte{b}, 16)
+	}
+	type start struct {
+		key byte
+		err string
+	}
+	for name, tt := range map[string]struct {
+		isInKeyFile bool
+		starts      []start
+	}{
+		"outdated key file":        {true, []start{{old, ""}, {old, ""}, {current, ""}}},
+		"wrong key file, restored": {true, []start{{old, ""}, {other, isNew}, {other, isNew}, {old, ""}}},
+		"key file added":           {true, []start{{none, ""}, {other, isNew}, {current, ""}}},
+		"encrypt_key":              {false, []start{{current, ""}, {current, ""}, {other, isNew}}},
+		"encrypt_key added":        {false, []start{{other, isNotAllowed}, {none, ""}, {other, isNew}}},
+	} {
+		c := Config{KeyringFile: filepath.Join(t.TempDir(), "keyring.json"), EncryptKeySeeds: tt.isInKeyFile}
+		testutil.Require(t, agent.CreateKeyringFile(c.KeyringFile, [][]byte{key(current)}))
+		for i, s := range tt.starts {
+			keys, _, err := c.LoadKeys(key(s.key))
+			if got := errText(err); !strings.Contains(got, s.err) || (err == nil) != (s.err == "") {
+				t.Fatalf("%s, start %d: got %q, want %q", name, i+1, got, s.err)
+			}
+			if err == nil {
+				testutil.Require(t, c.NoteKey(key(s.key)))
+				testutil.Want(t, name, keys[0][0], current)
+			}
 		}
 	}
 }

@@ -249,29 +249,3 @@ func (l Layer) hasSecret(k key) bool {
 // ReadSecret returns the content of a file with one secret, without surrounding white space. It
 // fails if the file is empty or too large for a secret.
 func ReadSecret(path string) (string, error) { return new(Secrets).read(path, file.RedactToken) }
-
-// CheckProtections returns an error for each protection that flags or environ, a list of
-// "NAME=VALUE", name without a value, and that c lacks. The value usually comes from a variable that
-// is not set. Files are exempt, because templates list the keys that they do not use.
-func (c Config) CheckProtections(flags Layer, environ []string) error {
-	var errs problems
-	for _, k := range keys {
-		isNamed := flags[k.name] != nil || slices.Contains(environ, k.variable()+"=")
-		if k.protects && isNamed && !c.hasProtection(k) {
-			errs.fail("%s has no value; check for a variable that is not set or a stray argument, or remove the setting", k.displayName())
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// hasProtection reports whether c has a value for k or for a key that replaces it, or lacks the
-// listener that k protects. Call it after Secrets.Fill.
-func (c Config) hasProtection(k key) bool {
-	switch k.name {
-	case "encrypt_key", "encrypt_key_file", "keyring_file":
-		return c.EncryptKey != "" || c.KeyringFile != ""
-	case "rpc_auth_file":
-		return c.RPCAuth != ""
-	}
-	return !k.in(&c).IsZero() || (strings.HasPrefix(k.name, "http_") && c.HTTPAddr == "")
-}

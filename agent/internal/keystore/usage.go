@@ -41,6 +41,7 @@ const (
 
 // keyUsage counts the messages encrypted with each primary key, over restarts if there is a file.
 // The file contains a JSON object with counts by fingerprint. They are never below the true counts.
+// One more entry records the configured key: see NoteConfigured.
 type keyUsage struct {
 	file    file.Writer // Path is empty without a file
 	log     *journal.Journal
@@ -105,28 +106,6 @@ func readKeyUsage(path string) (map[string]uint64, error) {
 	return counts, nil
 }
 
-// configuredMark is an entry of the file. It shows that the file also has the configured keys.
-const configuredMark = "configured"
-
-// IsNew reports whether the agent of a keyring file has certainly neither encrypted with key nor
-// been started with it.
-func IsNew(keyringFile string, key []byte) bool {
-	counts, _ := readKeyUsage(keyringFile + keyUsageSuffix)
-	_, isComplete := counts[configuredMark]
-	_, isKnown := counts[fingerprint(key)]
-	return isComplete && !isKnown
-}
-
-// NoteConfigured records for IsNew that the agent starts with key. No Store may be open.
-func NoteConfigured(keyringFile string, key []byte) error {
-	counts := map[string]uint64{configuredMark: 0, fingerprint(key): 0}
-	stored, err := readKeyUsage(keyringFile + keyUsageSuffix)
-	if maps.Copy(counts, stored); err != nil || len(counts) == len(stored) {
-		return err
-	}
-	return file.Replace(keyringFile+keyUsageSuffix, (&keyUsage{counts: counts}).encode())
-}
-
 // fingerprint identifies a key without revealing it.
 func fingerprint(key []byte) string {
 	sum := sha256.Sum256(append([]byte("serf seal count\x00"), key...))
@@ -147,10 +126,10 @@ func (u *keyUsage) setPrimary(ring *envelope.Keyring) {
 	if u.key != "" {
 		u.counts[u.key] = u.count.Load()
 	}
+	u.dropRemoved(ring)
 	u.key = key
 	u.count.Store(u.counts[key])
 	u.warned.Store(false)
-	u.dropRemoved(ring)
 	u.save(keyReserveFirst)
 }
 
@@ -169,11 +148,11 @@ func (u *keyUsage) dropRemoved(ring *envelope.Keyring) {
 	if len(u.counts) <= keyCountsMax {
 		return
 	}
-	known := make(map[string]bool)
+	known := map[string]bool{u.key: true} // a key file may still have the last primary key
 	for _, key := range ring.Keys() {
 		known[fingerprint(key)] = true
 	}
-	maps.DeleteFunc(u.counts, func(key string, _ uint64) bool { return !known[key] })
+	maps.DeleteFunc(u.counts, func(key string, _ uint64) bool { return !known[key] && !isConfiguredEntry(key) })
 }
 
 // save writes the counts in the background and adds reserve to that of the primary key. The caller

@@ -95,8 +95,8 @@ func startErrorChecks() []check {
 		`If the tags file is not a JSON object, the agent prints "Failed to decode tags file" and exits with 1.`, func(t *trial) {
 			t.contains("stdout", t.failStart("-tags-file="+t.file("tags", "[]")).stdout, "==> Failed to setup the Serf agent: Failed to decode tags file: ")
 		}}, check{"3", "error-key-and-keyring", dropIn, inStartMessages,
-		`With both -encrypt and a keyring file, the agent prints "Encryption key not allowed while using a keyring" and exits with 1.`, func(t *trial) {
-			r := t.failStart("-encrypt="+keyText(key1), "-keyring-file="+t.keyringFile(key1))
+		`With -encrypt and a keyring file that lacks its key, the agent prints "Encryption key not allowed while using a keyring" and exits with 1.`, func(t *trial) {
+			r := t.failStart("-encrypt="+keyText(key2), "-keyring-file="+t.keyringFile(key1))
 			t.contains("stdout", r.stdout, "==> Failed to setup the Serf agent: Encryption key not allowed while using a keyring\n")
 		}}, check{"3", "error-keyring-undecodable", dropIn, inStartErrors,
 		`If the keyring file is not a JSON list, the agent prints "Failed to decode keyring file" and exits with 1.`, func(t *trial) {

@@ -113,6 +113,10 @@ func (a *agentProcess) configure() error {
 	if err != nil {
 		return err
 	}
+	if err := a.source.checkProtections(c); err != nil {
+		a.ignored = a.source.hide(a.source.ignored) // they name the stray argument
+		return err
+	}
 	a.out.json = c.LogFormat == "json"
 	if a.notifier, err = newNotifier(a.command.Getenv); err != nil {
 		warnings = append(warnings, err.Error())

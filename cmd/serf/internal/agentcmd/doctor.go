@@ -121,7 +121,7 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 	} else {
 		a := &agentProcess{command: command, config: c}
 		a.resolved, _ = c.Resolve() // Check returns its error
-		checked = errors.Join(checked, c.Check(), a.checkListeners())
+		checked = errors.Join(checked, s.checkProtections(c), c.Check(), a.checkListeners())
 		for _, w := range a.setupWarnings(agentUID) {
 			warnings = append(warnings, strings.Replace(w.text, doctorFirst, restartsHere, 1))
 		}
@@ -151,9 +151,6 @@ func errorChecks(err error) []doctor.Check {
 	}
 	var checks []doctor.Check
 	for _, p := range startProblems(err) {
-		if strings.Contains(p.reason, "Encryption key not allowed") { // the start prints no hint
-			p.hints = append(p.hints, "remove encrypt_key (-encrypt), because the keyring file has the keys")
-		}
 		checks = append(checks, doctor.Check{
 			ID: "config", Result: doctor.Fail, Text: strings.NewReplacer("\n\n", " ", "\n", " ").Replace(p.reason),
 			Remedy: strings.Join(slices.Concat([]string{"correct this now, because the next start would fail"}, p.hints, []string{validateRemedy}), "; "),

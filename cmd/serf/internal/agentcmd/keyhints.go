@@ -13,26 +13,29 @@ import (
 	"serf/transport/envelope"
 )
 
-// fillSecrets is config.Secrets.Fill and CheckProtections, with hints for a key in the wrong form.
+// fillSecrets is config.Secrets.Fill with hints for a key in the wrong form.
 func (s *configSource) fillSecrets(c *config.Config) (warnings []string, err error) {
-	const oldVariable = "SERF_ENCRYPT_KEY"
-	if warnings, err = s.secrets.Fill(c); err == nil {
-		err = c.CheckProtections(s.flags, s.environ)
-	}
-	for i, w := range warnings {
-		// The agent starts without encryption, because the variable may belong to another program.
-		if strings.HasSuffix(w, oldVariable+" because it contains no encryption key") {
-			if hint := keyhint.Misformatted(s.secrets.Env(oldVariable)); hint != "" {
-				warnings[i] += "; " + hint
-			}
-		}
-	}
+	warnings, err = s.secrets.Fill(c)
 	return warnings, addHints(err, func(part error) string {
 		if _, isBinary := errors.AsType[*file.TextError](part); isBinary && strings.Contains(part.Error(), "'encrypt_key_file'") {
 			return keyhint.Raw(reread(c.EncryptKeyFile))
 		}
 		return ""
 	})
+}
+
+// checkProtections is config.Config.CheckProtections. It also rejects a key in the wrong form in
+// SERF_ENCRYPT_KEY, where any other text is taken for the setting of another program.
+func (s *configSource) checkProtections(c config.Config) error {
+	err := c.CheckProtections(s.flags, s.environ)
+	for _, v := range s.environ {
+		value, found := strings.CutPrefix(v, "SERF_ENCRYPT_KEY=")
+		if hint := keyhint.Misformatted(value); found && hint != "" && c.EncryptKey == "" && c.KeyringFile == "" {
+			err = errors.Join(err, errors.New("the environment variable SERF_ENCRYPT_KEY is not a valid key, "+
+				"so the agent would run without encryption\nhint: "+hint))
+		}
+	}
+	return err
 }
 
 // withKeyHints adds a hint to each part of err that rejects the key or the keyring file of c.

@@ -56,7 +56,9 @@ func (a *agentProcess) beginReload() {
 
 // reload reads and checks the configuration. An invalid log level is replaced by that of applied.
 func (s *configSource) reload(applied config.Config) (r reloaded) {
-	r.config, _, r.err = s.load()
+	if r.config, _, r.err = s.load(); r.err == nil {
+		r.err = s.checkProtections(r.config)
+	}
 	if r.err != nil {
 		return r
 	}
@@ -164,7 +166,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	if tagsErr != nil {
 		loaded.Tags, loaded.Role = a.config.Tags, a.config.Role
 	}
-	if loaded.EncryptKeySeeds && loaded.KeyringFile != "" { // a restart reads the keyring file
+	if loaded.KeyringFile != "" { // a restart reads the keyring file
 		loaded.EncryptKey = a.config.EncryptKey
 	}
 	if names := a.config.ApplyReload(loaded); len(names) > 0 {

@@ -56,6 +56,7 @@ func (a *agentProcess) checkConfig() error {
 	if secretErr != nil { // without keys and tokens, other checks would report false errors
 		return errors.Join(err, secretErr, withKeyHints(c.CheckFiles(), c))
 	}
+	err = errors.Join(err, a.source.checkProtections(c))
 	a.config = c
 	a.awaitAddress(withoutNetwork(c).MissingAddress, validateTimeout)
 	a.resolved, _ = c.Resolve() // Check returns its error

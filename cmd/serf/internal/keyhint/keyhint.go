@@ -30,6 +30,9 @@ func Misformatted(text string) string {
 	if isKey(strings.TrimSpace(text)) {
 		return "remove the space before or after the key"
 	}
+	if isKey(strings.Trim(text, `"' `)) {
+		return "remove the quotation marks around the key"
+	}
 	if inner, err := base64.StdEncoding.DecodeString(text); err == nil && isKey(strings.TrimSpace(string(inner))) {
 		return fmt.Sprintf("decode the key once with base64 -d: it is encoded twice, so it has %d bytes", len(inner))
 	}
