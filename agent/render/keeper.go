@@ -61,6 +61,8 @@ func (k *keeper) run(ctx context.Context, s *source) error {
 	defer unlock()
 	k.load()
 
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	var group sync.WaitGroup
 	o := k.options
 	group.Go(func() { s.follow(ctx, k.timing, k.readings) })
@@ -73,15 +75,19 @@ func (k *keeper) run(ctx context.Context, s *source) error {
 	}
 	ticker := time.NewTicker(k.timing.tick)
 	defer ticker.Stop()
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && !k.reading.isRefused {
 		k.step(ctx, time.Now())
 		k.await(ctx, ticker.C)
 	}
+	stop()
 	k.save(time.Now())
 	group.Wait()
 	k.checker.group.Wait()
 	k.executor.group.Wait()
 	k.trial.group.Wait()
+	if k.reading.isRefused {
+		return k.reading.err
+	}
 	return nil
 }
 

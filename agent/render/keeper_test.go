@@ -2,15 +2,18 @@ package render
 
 import (
 	"context"
+	"errors"
 	"os"
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"serf/agent/internal/serverlist"
+	"serf/agent/rpc"
 	"serf/sim/testutil"
 )
 
@@ -181,6 +184,44 @@ func TestRejectedTokenEndsTheStart(t *testing.T) {
 		s.token = token
 		wantError(t, s.tryStart(), want)
 	}
+}
+
+// connectUnless makes the connections of s fail with the error in failure, unless that is nil.
+func (s *site) connectUnless(failure *atomic.Pointer[error]) {
+	connect := s.options.Connect
+	s.options.Connect = func(ctx context.Context) (*rpc.Client, error) {
+		if err := failure.Load(); err != nil {
+			return nil, *err
+		}
+		return connect(ctx)
+	}
+}
+
+func TestAnotherUsersAgentEndsTheCommandIfItIsTheFirst(t *testing.T) {
+	var failure atomic.Pointer[error]
+	s := newSite(t)
+	s.connectUnless(&failure)
+	failure.Store(&rpc.ErrOtherUser)
+	wantError(t, s.tryStart(), "another user")
+
+	// After a boot, the agent may start later than the command.
+	failure.Store(new(errors.New("connection refused")))
+	result := make(chan error)
+	go func() { result <- run(t.Context(), s.options, s.timing) }()
+	s.awaitLog("connection refused")
+	failure.Store(&rpc.ErrOtherUser)
+	wantError(t, <-result, "another user")
+}
+
+func TestImpostorDoesNotEndARunningCommand(t *testing.T) {
+	var failure atomic.Pointer[error]
+	s := newSite(t)
+	s.connectUnless(&failure)
+	s.start() // fails the test if the command ends with an error
+	s.awaitLog("wrote ")
+	failure.Store(&rpc.ErrOtherUser)
+	s.agent.Close()
+	s.awaitLog("another user")
 }
 
 func TestSinglePrintNeedsATrustedView(t *testing.T) {

@@ -16,8 +16,9 @@ import (
 // stopTimeout limits the wait for work in progress. It is long enough to kill a reload command.
 const stopTimeout = 10 * time.Second
 
-// Run keeps the file o.Out current until ctx ends. It returns an error if its start fails, and
-// retries whatever fails later. Without o.Out, it prints the text once and runs no reload.
+// Run keeps the file o.Out current until ctx ends. It returns an error if its start fails, or if
+// its first connection fails with rpc.ErrOtherUser, and retries whatever else fails. Without
+// o.Out, it prints the text once and runs no reload.
 //
 // If work is hung after ctx has ended, Run returns an error, and the process should exit.
 func Run(ctx context.Context, o Options) error {
@@ -57,7 +58,7 @@ func run(ctx context.Context, o Options, t timing) error {
 	}
 	defer s.close()
 	first := s.poll(ctx)
-	if isRejection(first.err) {
+	if first.isRefused || isRejection(first.err) {
 		return first.err
 	}
 	if o.Out != "" {

@@ -36,6 +36,10 @@ type reading struct {
 	view serverlist.View
 	at   time.Time
 	err  error // why the view is not trusted
+	// isRefused reports that the first agent that the command meets belongs to another user. That is
+	// probably how the host is set up, so the list would never follow the cluster again. Once the
+	// right agent has responded, such a server is an impostor, and goes when that agent returns.
+	isRefused bool
 	// isRated reports that the agent rates its view. HashiCorp Serf does not, and logs an error for
 	// each command that it lacks.
 	isRated bool
@@ -75,6 +79,9 @@ func (s *source) follow(ctx context.Context, t timing, readings chan reading) {
 			return // the poll was interrupted
 		}
 		replace(readings, r)
+		if r.isRefused {
+			return
+		}
 	}
 }
 
@@ -96,6 +103,7 @@ func (s *source) poll(ctx context.Context) reading {
 	if err != nil {
 		s.close()
 		r = reading{err: fmt.Errorf("cannot get the members from the agent: %w", err)}
+		r.isRefused = s.connections == 0 && errors.Is(err, rpc.ErrOtherUser)
 	}
 	r.at = time.Now()
 	return r

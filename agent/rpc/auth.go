@@ -52,16 +52,27 @@ func (c *conn) anonymous() control.Grant {
 	return control.Anonymous(role)
 }
 
-// isStranger reports whether the client has its role only because no setting limits other users.
-// Scripts for HashiCorp Serf rely on that role. But with the keys, a client could become a member.
-func (c *conn) isStranger() bool {
-	if c.grant.Name != "" || c.server.cfg.OtherUsers != auth.None {
+// allows reports whether the client may perform op.
+func (c *conn) allows(op control.Operation) bool {
+	// Scripts for HashiCorp Serf rely on the role operator for all users. But with the keys, any
+	// user could become a member, although the key file is closed to them.
+	hasDefaultRole := c.grant.Name == "" && c.server.cfg.OtherUsers == auth.None
+	if op == control.ManageKeys && hasDefaultRole && c.isOtherUser() {
 		return false
 	}
+	return c.grant.Allows(op)
+}
+
+// isOtherUser reports whether the client is known to be neither root nor the agent's user on this
+// host.
+func (c *conn) isOtherUser() bool {
 	if p := clientProcess(c.net); p.known {
 		return !control.IsOwner(p.uid)
 	}
-	return c.server.seesUsers.Load()
+	client, isTCP := c.net.RemoteAddr().(*net.TCPAddr)
+	server, _ := c.net.LocalAddr().(*net.TCPAddr)
+	isRemote := isTCP && server != nil && !client.IP.IsLoopback() && !client.IP.Equal(server.IP)
+	return isRemote || c.server.seesUsers.Load()
 }
 
 // isOwner reports whether the client is a process of root or of the agent's user.

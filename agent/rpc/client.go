@@ -33,9 +33,9 @@ type Options struct {
 	Addr string
 	// AuthKey is the token that the agent requires; empty means none.
 	AuthKey string
-	// CheckOwner rejects a local TCP server, before it gets the token, unless it belongs to root, to
-	// this user, to the caller of sudo or to the agent's service. Any user can listen on a free port.
-	// It works on Linux.
+	// CheckOwner makes Dial fail with [ErrOtherUser], before it sends the token, unless a local TCP
+	// server belongs to root, to this user, to the caller of sudo or to the agent's service. While
+	// the agent is stopped, any user can listen on its port. Only Linux reveals the owner.
 	CheckOwner bool
 	// TLS, if set, is used for connections over TCP.
 	TLS *tls.Config

@@ -137,7 +137,7 @@ func (c *conn) serveOne() error {
 	if err != nil {
 		return err
 	}
-	if !c.grant.Allows(cmd.op) || (cmd.op == control.ManageKeys && c.isStranger()) {
+	if !c.allows(cmd.op) {
 		return c.forbid(h, cmd)
 	}
 	return c.run(cmd, h, body)

@@ -44,6 +44,8 @@ var (
 	// ErrClosed is returned by calls of a client whose connection has ended or whose peer uses
 	// another protocol.
 	ErrClosed = errors.New("client closed")
+	// ErrOtherUser means that [Options.CheckOwner] has rejected the server.
+	ErrOtherUser = errors.New("the listener belongs to another user")
 	// ErrTooLarge means that a request or reply is larger than its limit.
 	ErrTooLarge = errors.New("too large")
 

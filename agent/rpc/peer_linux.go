@@ -19,6 +19,9 @@ const (
 	diagListening    = 10 // TCP_LISTEN
 )
 
+// loopbackIndex is the index of the loopback interface in each network namespace.
+const loopbackIndex = 1
+
 // processOfTCP asks the kernel for the user that owns the other end of a TCP connection. The user
 // is not known if that end is on another host or in another network namespace.
 func processOfTCP(nc net.Conn) process {
@@ -83,6 +86,9 @@ func diagRequest(from, to *net.TCPAddr) []byte {
 	binary.BigEndian.PutUint16(request[10:], uint16(to.Port))
 	copy(request[12:28], source)
 	copy(request[28:44], destination)
+	// Without an interface, the kernel would not find a socket that is bound to one. Any user can do
+	// that, and would then pass for a server behind NAT.
+	binary.NativeEndian.PutUint32(request[44:], loopbackIndex)
 	binary.NativeEndian.PutUint64(request[48:], ^uint64(0)) // any cookie
 	return message
 }
@@ -97,7 +103,8 @@ func checkOwner(nc net.Conn) error {
 	case found && s.isClosed:
 		return ErrClosed
 	case found && !mayRunAgent(s.uid, stateDirectory):
-		return fmt.Errorf("%v belongs to another user (ID %d); if that is your agent, pass -rpc-addr=%[1]v", nc.RemoteAddr(), s.uid)
+		return fmt.Errorf("%v: %w (ID %d); if that user runs your agent or tunnel, "+
+			"set -rpc-addr or SERF_RPC_ADDR to %[1]v", nc.RemoteAddr(), ErrOtherUser, s.uid)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"serf/agent/auth"
@@ -68,11 +69,31 @@ func TestServerOfAnotherUserIsRejected(t *testing.T) {
 	testutil.Want(t, "a closed server", checkOwner(client), ErrClosed)
 }
 
+func TestServerThatIsBoundToAnInterfaceIsChecked(t *testing.T) {
+	listen := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) {
+			testutil.NeedFeature(t, "SO_BINDTODEVICE", syscall.BindToDevice(int(fd), "lo"))
+		})
+	}}
+	ln, err := listen.Listen(t.Context(), "tcp", "127.0.0.1:0")
+	testutil.Require(t, err)
+	defer ln.Close()
+	client, err := net.Dial("tcp", ln.Addr().String())
+	testutil.Require(t, err)
+	defer client.Close()
+	server, err := ln.Accept()
+	testutil.Require(t, err)
+	defer server.Close()
+	giveTo(t, server, otherUser)
+	testutil.Want(t, "rejected", errors.Is(checkOwner(client), ErrOtherUser), true)
+}
+
 func TestUsersThatMayRunTheAgent(t *testing.T) {
+	t.Setenv("SUDO_UID", "1001")
 	installed := t.TempDir()
 	testutil.NeedFeature(t, "the right to change owners", os.Chown(installed, 104, 104))
 	for uid, want := range map[int][2]bool{
-		0: {true, true}, 104: {true, true}, 33: {false, true}, 65532: {false, true}, otherUser: {}, 100000: {},
+		0: {true, true}, 1001: {true, true}, 104: {true, true}, 33: {false, true}, 65532: {false, true}, otherUser: {}, 100000: {},
 	} {
 		got := [2]bool{mayRunAgent(uid, installed), mayRunAgent(uid, filepath.Join(installed, "missing"))}
 		if got != want {

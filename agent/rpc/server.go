@@ -29,8 +29,8 @@ type ServerConfig struct {
 	// Anonymous is the role of clients that are admitted without a token; None means Operator.
 	Anonymous auth.Role
 	// OtherUsers is the highest role of clients without a token, except processes of root and of
-	// the agent's user on this host. Only Linux reveals the user. None means that they
-	// may do everything except read and change keys, or everything where no user is revealed.
+	// the agent's user on this host. Only Linux reveals the user. None means that they may do
+	// everything except read and change keys; on other systems, that limits only other hosts.
 	OtherUsers auth.Role
 	// Tokens are further tokens, each with a role. AuthKey has the role operator. Connected clients
 	// follow changes of the file. If a subscription is no longer allowed, its connection ends.

@@ -111,8 +111,8 @@ func rejectionRemedy(text string) string {
 	}
 	switch {
 	case strings.HasPrefix(text, "Permission denied: "):
-		return "pass a token with this role (-rpc-auth-file), " +
-			"or run the command as root on the agent's host (see rpc_other_users)"
+		return "run the command as root on the agent's host, pass a token with this role (-rpc-auth-file), " +
+			"or set the agent's rpc_other_users to this role"
 	case strings.Contains(text, " is set by the check "):
 		return "to drain the service, use serf tags -set drain_NAME=REASON"
 	case strings.HasPrefix(text, tooManyClients):
