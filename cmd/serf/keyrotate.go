@@ -54,12 +54,8 @@ func (k *keyRun) rotate(key string) error {
 	if _, err := k.do(keyInstall, key); err != nil {
 		return err
 	}
-	// Once all members use the key, a refusal would only keep the old keys valid.
-	isInUse := first.PrimaryKeys[key] > 0 && len(first.PrimaryKeys) == 1
-	if len(k.notStored) > 0 && !k.force && !isInUse && !k.program.getsKeyFromPlatform() {
-		k.program.hint("give them a keyring_file; or run serf keys -use, replace their configured key, and run this command again")
-		return rotationFailure("these members would return to the old key at their next start: %s",
-			strings.Join(withNames(nil, k.notStored...), ", "))
+	if err := k.checkStored(first.PrimaryKeys[key] > 0 && len(first.PrimaryKeys) == 1); err != nil {
+		return err
 	}
 	if _, _, err := k.otherKeys(key); err != nil {
 		return err
@@ -83,6 +79,29 @@ func (k *keyRun) rotate(key string) error {
 	}
 	k.rotating = false
 	return k.reportRotation(removed)
+}
+
+// checkStored returns an error if a member has not stored the installed key. After the rotation, a
+// restart would lock that member out. isInUse reports that all members already encrypt with the
+// key, so that a refusal would only keep the old keys valid.
+func (k *keyRun) checkStored(isInUse bool) error {
+	if len(k.notStored) == 0 || k.force || isInUse || k.program.getsKeyFromPlatform() {
+		return nil
+	}
+	k.program.hint("set keyring_file on these members and restart their agents, then run the command again")
+	k.program.hint("if they cannot store a file, run serf keys -use with the new key, " +
+		"replace their configured key, then run the command again")
+	k.warned = true // the error names them
+	return k.failure("these members would return to the old key at their next start: %s",
+		strings.Join(withNames(nil, k.notStored...), ", "))
+}
+
+// failure is rotationFailure with the warnings as fields of the JSON result.
+func (k *keyRun) failure(format string, args ...any) error {
+	e := rotationFailure(format, args...).(exit)
+	e.fields = map[string]any{"action": "rotate"}
+	k.addWarnings(e.fields)
+	return e
 }
 
 // getsKeyFromPlatform reports whether this command runs in the container of an agent whose key is a
@@ -131,6 +150,9 @@ const doctorFirstHint = "run serf doctor on each host between the change and the
 // reportRotation prints the result of a rotation that has removed n keys.
 func (k *keyRun) reportRotation(n int) error {
 	k.warn()
+	if len(k.missed) > 0 {
+		k.program.hint("run the command again when the failed members have rejoined; remove those that are gone for good with serf force-leave")
+	}
 	if len(k.missed)+len(k.left) > 0 && !k.json && !k.partial {
 		k.program.hint("on each of them that is to return, " + replaceKeyFile)
 	}
@@ -140,8 +162,14 @@ func (k *keyRun) reportRotation(n int) error {
 			find, names = "on each of them that does not rejoin, ", ": "+strings.Join(k.silent, ", ")
 		}
 		k.program.hint(find + replaceKeyFile)
-		return rotationFailure("the members that responded use the new key, and have removed %s; "+
+		return k.failure("the members that responded use the new key, and have removed %s; "+
 			"the others may be locked out%s", display.Count(n, "old key"), names)
+	}
+	// A member that was only paused applies the steps that wait in its socket. It may miss the last
+	// one, and then rejoins with both keys, through which the old key reaches the whole cluster.
+	if len(k.missed) > 0 {
+		return k.failure("the members that responded use the new key, and have removed %s; "+
+			"failed members may be locked out, or still accept an old key: %s", display.Count(n, "old key"), strings.Join(k.missed, ", "))
 	}
 	if k.json {
 		fields := map[string]any{"action": "rotate", "removed": n}

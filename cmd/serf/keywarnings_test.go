@@ -52,6 +52,9 @@ func TestKeyChangesWarnInAPipe(t *testing.T) {
 	} {
 		addr := serveBackend(t, &keyResults{result: tt.result}, withView(agent.ViewJoined))
 		for _, action := range []string{"-rotate=", "-use=", "-remove="} {
+			if action == "-rotate=" && tt.result.Failed != nil {
+				continue // see TestForcedRotationFailsIfItSkipsAFailedMember
+			}
 			if _, got, status := runOn(addr, false, "keys", "-force", action+keyForAll); status != 0 || got != tt.warning {
 				t.Errorf("%s: got exit status %d and %q, want %q", action, status, got, tt.warning)
 			}
@@ -59,6 +62,16 @@ func TestKeyChangesWarnInAPipe(t *testing.T) {
 			if !strings.Contains(withoutSpace(out), tt.field) || warnings != "" {
 				t.Errorf("%s: got %q and %q, want %s", action, out, warnings, tt.field)
 			}
+		}
+	}
+}
+
+// The member may only be paused, and return with the old key in its keyring.
+func TestForcedRotationFailsIfItSkipsAFailedMember(t *testing.T) {
+	addr := serveBackend(t, &keyResults{result: agent.KeyResult{NumNodes: 2, Failed: []string{"a", "b"}}}, withView(agent.ViewJoined))
+	for format, want := range map[string]string{"text": "still accept an old key: a, b\n", "json": `"failed":["a","b"]`} {
+		if out, _, status := runOn(addr, false, "keys", "-force", "-format="+format, "-rotate="+keyForAll); status != 1 || !strings.Contains(out, want) {
+			t.Errorf("got exit status %d and %q, want 1 and %q", status, out, want)
 		}
 	}
 }

@@ -108,7 +108,7 @@ func TestKeysAndLabels(t *testing.T) {
 		"key-in-the-configuration": func(w *world) {
 			seed := w.startWithKeyrings(1)[0]
 			a := w.start(1, "-config-file="+w.file(`{"encrypt_key": "`+key1+`"}`))[0]
-			seed.MustRun(w, "keys", "-rotate="+key2)
+			seed.MustRun(w, "keys", "-rotate="+key2, "-force")
 			w.part(w.diagnoseQuickly(a, "^warn key: a restart would lock this agent out"), "or to encrypt_key if that is set")
 			w.configure(a, `{"encrypt_key": "`+key2+`"}`)
 			w.secure(a)
@@ -243,7 +243,9 @@ func (w *world) missRotation(m []agent) {
 	for _, a := range m[:len(m)-1] {
 		w.awaitFailure(a, last)
 	}
-	m[0].MustRun(w, "keys", "-rotate="+key2, "-force")
+	if r := m[0].Run(w, "keys", "-rotate="+key2, "-force"); !strings.Contains(r.Stdout, "the members that responded use the new key") {
+		w.Fatalf("forced rotation: %+v", r)
+	}
 	if flagOf(m[0], "-keyring-file") != "" {
 		w.restart(m[:len(m)-1]) // until then, they accept the removed key for some seconds
 		w.AwaitAgreement()
