@@ -2,7 +2,7 @@
 #
 #     make oci && docker load -i bin/serf_*.oci.tar    # prints the name of the image, serf:VERSION
 #     export SERF_VERSION=VERSION
-#     docker run --rm serf:$SERF_VERSION keygen >gossip.key
+#     (umask 077; docker run --rm serf:$SERF_VERSION keygen >gossip.key)
 #     sudo chown 65532 gossip.key && sudo chmod 400 gossip.key    # the user in the container must read it
 #     docker compose up --scale serf=5
 #     docker compose exec serf serf members
