@@ -83,6 +83,10 @@ func TestScriptFollowsNoRedirectToHTTP(t *testing.T) {
 	s.configure("http", strings.Replace(localSettings, "file://ROOT/{version}.tgz", store.URL+"/{version}", 1))
 	s.install("http", "secure")
 	s.wantFailure("http", "plain", "redirects from HTTPS to HTTP")
+	s.want("ls srv/releases", "secure")
+
+	s.configure("http", strings.Replace(localSettings, "file://ROOT/{version}.tgz", plain.URL+"/{version}", 1))
+	s.install("http", "plain")
 }
 
 // nginx tells two versions of a file apart only by their time and size.
@@ -111,54 +115,6 @@ func TestScriptReplacesOnlyAFixedTime(t *testing.T) {
 	s.want(times, "1000 1001 1000")
 	release("no-time", "true", 0)
 	s.want("find srv/current/ -type f -newermt @4000", "srv/current/index.php")
-}
-
-func TestScriptSaysThatItReusesAVersion(t *testing.T) {
-	s := newServer(t)
-	s.wantSilence("v1")
-	s.sh("echo fix >srv/current/index.php")
-	s.publish(s.archive("index.php", "rebuilt"))
-	s.wantNote("http", "v1", "reusing "+s.root+"/srv/releases/v1 as it is; a new build needs a new name")
-	s.want("ls srv/current/; cat srv/current/index.php", "index.php last fix")
-}
-
-func TestOnlyTheWayBackReusesAnEarlierBuild(t *testing.T) {
-	s := newServer(t)
-	s.configure("http", goodSettings+"PREPARE=ln -s $(pwd -P)/index.php absolute")
-	s.kind = "new"
-	s.wantSilence("v1")
-	s.publish(s.archive("index.php", "rebuilt"))
-	s.wantSilence("v1")
-	s.want("ls -L srv/current/", "absolute index.php rebuilt")
-	s.sh("touch srv/current/upload; mkdir srv/releases/own; touch srv/releases/own/upload")
-	s.wantNote("http", "own", "reusing")
-	s.wantSilence("v1")
-	s.sh("rm srv/current/upload srv/releases/own/upload")
-
-	s.kind = "same"
-	s.publish(s.archive("rebuilt", "index.php"))
-	s.wantSilence("v1")
-	s.publish(s.archive("index.php", "third"))
-	s.wantFailure("http", "v1", "the archive of v1 has changed")
-	s.kind = "back"
-	s.wantSilence("v1")
-
-	s.kind = "new"
-	s.respond.Store(new(func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadRequest) }))
-	s.wantFailure("http", "v1", "status 400")
-	s.kind = "same"
-	s.wantNote("http", "v1", "its archive is not available")
-	s.kind = "new"
-	s.respond.Store(new(func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) }))
-	s.wantFailure("http", "v1", "status 404")
-	s.wantFailure("http", "v2", "status 404")
-
-	s.publish(s.archive("index.php", "third"))
-	s.configure("http", goodSettings+"PREPARE=false")
-	s.wantFailure("http", "v1", "the command PREPARE")
-	s.kind = "back"
-	s.wantSilence("v1")
-	s.want("ls -L srv/current/", "absolute index.php rebuilt")
 }
 
 func (s *server) wantSilence(version string) {

@@ -103,6 +103,23 @@ func TestScriptWarnsOfAUnitThatNothingStarts(t *testing.T) {
 	testutil.Want(t, "output for a unit that a target wants", h.run(installs("v3")), "")
 }
 
+func TestOnlyTheApplicationKeepsWhatWasPackedForAll(t *testing.T) {
+	h := newShopHost(t, "StartLimitIntervalSec=0")
+	h.run(`cd /root; umask 0; mkdir -p app/writable app/storage app/.git; cd app; tar -xzf ../v1.tar.gz
+		touch code writable/index.html app.log .git/config; chmod 646 app.log; tar -czf ../open.tar.gz .
+		useradd shop; useradd other; echo 'PREPARE=chown -R www-data .git' >>/etc/serf/apps/http.conf`)
+	const tries = `cd /srv/current; for try in ': >>code' ': >writable/$$' ': >>app.log' ': >storage/$$' 'cat .git/config'; do
+		runuser -u %s -- sh -c "$try" 2>/dev/null && printf 'yes ' || printf 'no '; done`
+	for _, tt := range []struct{ lines, user string }{
+		{"", "www-data"}, {"User=shop", "shop"}, {`User=other\nGroup=shop`, "shop"},
+	} {
+		h.run(`printf '[Service]\n` + tt.lines + `\n' | install -D -m 644 /dev/stdin /etc/systemd/system/shop.service.d/a.conf
+			systemctl daemon-reload; rm -rf /srv/releases/open; ` + installs("open"))
+		testutil.Want(t, "access of "+tt.user, h.run(fmt.Sprintf(tries, tt.user)), "yes yes yes yes no ")
+		testutil.Want(t, "access of another user", h.run(fmt.Sprintf(tries, "nobody")), "no no no yes no ")
+	}
+}
+
 // rm takes a bind mount of the same disk for an ordinary folder.
 func TestScriptNeverDeletesWhatIsMounted(t *testing.T) {
 	h := newShopHost(t, "StartLimitIntervalSec=0")
