@@ -78,7 +78,7 @@ func (w *wholeSite) newServer(name string) *host {
 	w.prepareForReleases(h)
 	w.install(monitorRecipe, h)
 	// A published release is the same on all hosts, so nginx adds the name.
-	h.write("/etc/nginx/sites-available/default", `server { listen 80; root /srv/current;
+	h.write("/etc/nginx/sites-available/default", `server { listen 80; `+w.printed(deployRecipe, "root ")+`
 		location = / {
 			if (!-d /srv/current) { return 500; }
 			if (-f /srv/current/broken) { return 500; }
