@@ -60,3 +60,14 @@ func TestGitDirectoriesAreHiddenAfterPrepare(t *testing.T) {
 	s.wantSilence("v1")
 	s.want("cd srv/current; cat commit open; stat -c %a .git theme/.git", "abc 700 700")
 }
+
+func TestScriptRefusesAFolderThatAllUsersCanWrite(t *testing.T) {
+	s := newServerWithModes(t, os.Getgid(), "true")
+	s.sh("mkdir -p srv/releases")
+	for _, path := range []string{"srv", "srv/releases"} {
+		s.sh("chmod 1777 " + path)
+		s.wantFailure("http", "v1", "run: chmod o-w ")
+		s.sh("chmod 775 " + path)
+	}
+	s.wantNote("http", "v1", "")
+}
