@@ -93,8 +93,9 @@ func diagRequest(from, to *net.TCPAddr) []byte {
 	return message
 }
 
-// stateDirectory belongs to the user of the installed service, also while that is stopped.
-const stateDirectory = "/var/lib/serf"
+// The directories of the installed service. The first belongs to its user, also while it is stopped.
+// A unit that has replaced the one of Debian's serf maintains only the second.
+const stateDirectory, runtimeDirectory = "/var/lib/serf", "/run/serf"
 
 // checkOwner returns an error if the server at the other end of nc cannot be the agent of this
 // host. The server must have accepted the connection, because only then its socket has an owner.
@@ -102,7 +103,7 @@ func checkOwner(nc net.Conn) error {
 	switch s, found := findSocket(nc.RemoteAddr(), nc.LocalAddr()); {
 	case found && s.isClosed:
 		return ErrClosed
-	case found && !mayRunAgent(s.uid, stateDirectory):
+	case found && !mayRunAgent(s.uid, stateDirectory) && !owns(s.uid, runtimeDirectory):
 		return fmt.Errorf("%v: %w (ID %d); if that user runs your agent or tunnel, "+
 			"set -rpc-addr or SERF_RPC_ADDR to %[1]v", nc.RemoteAddr(), ErrOtherUser, s.uid)
 	}
@@ -116,9 +117,13 @@ func mayRunAgent(uid int, stateDirectory string) bool {
 	if control.IsOwner(uid) || strconv.Itoa(uid) == os.Getenv("SUDO_UID") {
 		return true
 	}
-	var info syscall.Stat_t
-	if syscall.Stat(stateDirectory, &info) == nil {
-		return uid == int(info.Uid)
+	if _, err := os.Stat(stateDirectory); err == nil {
+		return owns(uid, stateDirectory)
 	}
 	return (0 < uid && uid < loginMin) || (dynamicMin <= uid && uid <= dynamicMax)
+}
+
+func owns(uid int, path string) bool {
+	var info syscall.Stat_t
+	return syscall.Stat(path, &info) == nil && uid == int(info.Uid)
 }

@@ -34,7 +34,7 @@ func TestOtherUserCannotPoseAsTheStoppedAgent(t *testing.T) {
 func TestAgentOfAnyUserWorksWithoutTheService(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.run("dpkg --purge serf; " + install + "; cp /usr/bin/serf /usr/local/bin; dpkg --purge serf; rm -rf /var/lib/serf")
+	h.run("dpkg --purge serf; " + install + "; rm -r /var/lib/serf")
 	h.agentOf("gossip", "-encrypt=$(serf keygen)")
 	h.run("serf members; runuser -u www-data -- serf event hello; runuser -u gossip -- serf keys -list")
 	h.wants(h.run("! serf keys -list"), "belongs to another user")

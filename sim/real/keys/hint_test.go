@@ -202,8 +202,11 @@ func TestMemberWithoutKeyringFileSurvivesARestart(t *testing.T) {
 	n3.Args = slices.DeleteFunc(n3.Args, func(arg string) bool { return strings.HasPrefix(arg, "-keyring-file=") })
 	s.Join(n3)
 	s.AwaitAgreement()
-	s.keys(s.Agents[0], "-rotate="+key, 0, "lose the change when they restart: n3\n")
+	s.keys(s.Agents[0], "-rotate="+key, 1, "would return to the old key at their next start: n3\n",
+		"run serf keys -use with the new key, replace their configured key, then run the command again\n")
+	s.keys(s.Agents[0], "-use="+key, 0)
 	testutil.WriteFile(t, s.keyFile(n3), key)
+	s.keys(s.Agents[0], "-rotate="+key, 0)
 	s.restart(n3)
 	s.wantOnly(key, 3)
 }
