@@ -93,8 +93,8 @@ func filter(peers []*peer, f func(*peer) bool) []*peer {
 // finding is a problem with one peer.
 type finding struct {
 	*peer
-	result           Result // empty: Fail
-	id, text, remedy string
+	result                 Result // empty: Fail
+	id, code, text, remedy string
 	// remote is set if the cause is not on this host, even if all members have the problem.
 	remote bool
 }
@@ -121,7 +121,8 @@ func (c *conclusion) addFindings(findings []finding, total int) {
 
 // addShared adds one finding about one or more of total members.
 func (c *conclusion) addShared(peers []*peer, f finding, total int) {
-	check := Check{ID: f.id, Result: cmp.Or(f.result, Fail), Remedy: f.remedy, Text: listMembers(peers) + ": " + f.text}
+	check := Check{ID: f.id, Code: f.code, Result: cmp.Or(f.result, Fail), Remedy: f.remedy,
+		Text: listMembers(peers) + ": " + f.text}
 	if len(peers) == 1 {
 		check.Text = peers[0].label() + ": " + f.text
 	} else if len(peers) == total && !f.remote {

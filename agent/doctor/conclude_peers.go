@@ -614,7 +614,7 @@ func (c *conclusion) mismatch(p *peer) finding {
 		f.text, f.remote = "the primary key of this agent is not installed there: one side has missed a change of keys", true
 		f.remedy = compareKeys + "; " + replaceKey
 	case outcome == diag.OtherKey:
-		f.text = "another encryption key than that of this agent"
+		f.code, f.text = "other-key", "another encryption key than that of this agent"
 		f.remedy = compareKeys + "; " + replaceKey
 		if c.local.SendsLabel {
 			f.text, f.remedy = f.text+", or it has no cluster label", compareLabels+"; "+f.remedy

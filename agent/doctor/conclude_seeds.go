@@ -155,7 +155,7 @@ func (c *conclusion) unusableSeed(s seed, p *peer) Check {
 	if f.id != "key" {
 		f.id = "seeds"
 	}
-	return Check{ID: f.id, Result: Fail, Text: name + ": " + f.text, Remedy: f.remedy}
+	return Check{ID: f.id, Code: f.code, Result: Fail, Text: name + ": " + f.text, Remedy: f.remedy}
 }
 
 // cause returns the innermost error, without the addresses that a net.OpError adds.

@@ -428,6 +428,24 @@ func TestEachAffectedMemberHasAnEntry(t *testing.T) {
 	}
 }
 
+func TestOnlyAnotherKeyHasItsCode(t *testing.T) {
+	for name, c := range map[string]struct {
+		change change
+		code   string
+	}{
+		"member":         {gone(diag.OtherKey), "other-key"},
+		"join address":   {withSeed(diag.OtherKey, nil), "other-key"},
+		"missed install": {gone(diag.LacksKey), ""},
+	} {
+		e := healthyEvidence()
+		c.change(e, e.members[0])
+		found := slices.DeleteFunc(conclude(e), func(c Check) bool { return c.ID != "key" || c.Result == OK })
+		if len(found) != 1 || found[0].Code != c.code {
+			t.Errorf("%s: got %+v, want one finding with the code %q", name, found, c.code)
+		}
+	}
+}
+
 func TestCongestionIsNoOtherCause(t *testing.T) {
 	noLongPackets := func(_ *evidence, p *peer) { p.long = map[int]tally{1400: none, 1232: once} }
 	silent := streams(diag.Silent, 20)
