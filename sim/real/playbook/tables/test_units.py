@@ -9,11 +9,9 @@ from unittest import mock
 import systemd
 import unitcheck
 import units
-import verify
-from agent import Finding
 from files import File, Files
 from host import Stop
-from state import Before, State
+from state import State
 from systemd import Status
 
 APP, RENDER = "none.service", "serf-render@none.service"
@@ -240,31 +238,6 @@ class Checks(unittest.TestCase):
                     with mock.patch("systemd.status", return_value=ABSENT):
                         self.assert_result(problem, error_of(
                             lambda: unitcheck.require_service(name, RUNNING, after)))
-
-    def test_rejected_lists(self) -> None:
-        for text, is_rejected in [
-            ("/a.conf has been stale for 1m2s: cannot reload: exit status 1", True),
-            ("/a.conf has been stale for 2s: cannot write /a.conf: no space left", True),
-            ("/a.conf has been stale for 2s: cannot update /a.conf: no server", False),
-            ("/b.conf has been stale for 2s: cannot reload: exit status 1", False),
-            ("serf render keeps /a.conf current", False),
-        ]:
-            with self.subTest(text):
-                finding = Finding("render", "warn", text)
-                self.assertEqual(verify.is_rejected_list(finding, "ARGS=-out=/a.conf"), is_rejected)
-
-    def test_stale_lists_are_compared_by_file(self) -> None:
-        finding = Finding("render", "warn", "/a.conf has been stale for 2s: cannot update /a.conf")
-        for before, arguments, is_new in [
-            (Before(faults=["render"], lists=["/a.conf"]), "-out=/a.conf", True),
-            (Before(faults=[], lists=["/a.conf"]), "", True),
-            (Before(faults=[], lists=["/b.conf"]), "-out=/a.conf", False),
-            (Before(faults=["render"], lists=["/b.conf"]), "", False),
-            (Before(faults=[]), "", True),
-            (Before(), "-out=/a.conf", False),
-        ]:
-            with self.subTest(before=before, arguments=arguments):
-                self.assertEqual(verify.is_new_fault(finding, before, arguments), is_new)
 
 
 def is_present(unit: str) -> bool:

@@ -11,6 +11,15 @@ import host
 import state
 from data import Settings, Tags
 
+# The agent of the last release, which runs before an upgrade and after a downgrade, sends no codes.
+# These are its texts, by code. The release after this one can delete them.
+TEXTS_OF_LAST_RELEASE = {
+    "list-current": "serf render keeps (?P<file>.*) current$",
+    "list-rejected": r"(?P<file>.*?) has been stale for \S+: \"?cannot (reload|write )",
+    "list-stale": "(?P<file>.*?) has been stale for ",
+    "other-key": ".*: another encryption key than that of this agent",
+}
+
 
 @dataclass
 class Member:
@@ -26,9 +35,22 @@ class Finding:
     result: str
     text: str
     remedy: str = "none"
+    code: str = ""  # see docs/reference/doctor.md
+    file: str = ""
 
     def describe(self) -> str:
         return f"{self.id}: {self.text} (remedy: {self.remedy})"
+
+
+def parse_finding(entry: dict[str, str]) -> Finding:
+    """Returns the finding in an entry of doctor's JSON."""
+    finding = Finding(entry["id"], entry["result"], entry["text"], entry.get("remedy", "none"),
+                      entry.get("code", ""), entry.get("file", ""))
+    for code, pattern in TEXTS_OF_LAST_RELEASE.items():
+        match = re.match(pattern, finding.text)
+        if match and not finding.code:
+            finding.code, finding.file = code, match.groupdict().get("file", "")
+    return finding
 
 
 def is_running() -> bool:
@@ -94,8 +116,7 @@ class Agent:
         return services(local.tags, "port_") if local else set()
 
     def findings(self) -> list[Finding]:
-        findings = [Finding(c["id"], c["result"], c["text"], c.get("remedy", "none"))
-                    for c in self.ask("doctor", check=False)["checks"]]
+        findings = [parse_finding(entry) for entry in self.ask("doctor", check=False)["checks"]]
         for finding in findings:
             # Past crashes remain a failure for minutes, and would fail the run that has ended them.
             if finding.id == "failures" and finding.result == "fail":

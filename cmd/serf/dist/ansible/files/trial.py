@@ -12,7 +12,6 @@ from typing import Iterable
 import agent
 import apps
 import host
-import sentences
 import state
 import unitcheck
 import validator
@@ -21,6 +20,9 @@ from difference import Difference
 from files import PATH, named_paths
 from host import TRIAL, Stop
 from wanted import ids
+
+# "serf agent -validate" prints only text. A test in sim/real/playbook fails if this part changes.
+HANDLER_CANNOT_RUN = " cannot be run: "
 
 
 def run(plan: Difference) -> tuple[str | None, Settings]:
@@ -142,7 +144,7 @@ def validate(plan: Difference) -> Settings:
         # A new host may get a script later, with the application. Only doctor warns of that.
         missing = re.search(r"stat (/\S+): no such file", line)
         is_added = missing and agent.is_running() and missing[1] not in configured
-        if sentences.HANDLER_CANNOT_RUN in line and (TRIAL in line or is_added):
+        if HANDLER_CANNOT_RUN in line and (TRIAL in line or is_added):
             raise Stop(f"Correct serf_settings or serf_files: {line}")
     printed = host.run(*command, "-print-config").stdout
     require_rpc_access(json.loads(printed))

@@ -6,7 +6,6 @@ import time
 from typing import Callable, TypeVar
 
 import host
-import sentences
 import state
 import systemd
 import units
@@ -30,8 +29,7 @@ def observe(running: Agent | None, listed_units: list[str]) -> Before:
     findings = running.findings()
     return Before(joined=len(running.alive()) > 1, serving=sorted(running.serving()), units=active,
                   faults=[f.id for f in faults(findings)], lost_lists=lost_lists(findings),
-                  lists=[f.text[len(sentences.LIST_IS_CURRENT):].rpartition(" ")[0]
-                         for f in findings if f.text.startswith(sentences.LIST_IS_CURRENT)])
+                  lists=[f.file for f in findings if f.code == "list-current"])
 
 
 def lost_lists(findings: list[Finding]) -> int:
@@ -41,12 +39,12 @@ def lost_lists(findings: list[Finding]) -> int:
     only sign is that a finding is missing.
     """
     active = host.run("systemctl", "list-units", "--state=active,activating", "serf-render@*")
-    reports = [f for f in findings if f.text.startswith(sentences.LIST_IS_CURRENT) or is_stale(f)]
+    reports = [f for f in findings if f.code == "list-current" or is_stale(f)]
     return max(0, active.stdout.count("serf-render@") - len(reports))
 
 
 def is_stale(finding: Finding) -> bool:
-    return finding.id == "render" and sentences.LIST_IS_STALE in finding.text
+    return finding.code in ("list-stale", "list-rejected")
 
 
 def faults(findings: list[Finding]) -> list[Finding]:
@@ -58,19 +56,15 @@ def is_rejected_list(finding: Finding, arguments: str) -> bool:
 
     A list that waits for the first server of a new site is stale too, but not rejected.
     """
-    file, _, rest = finding.text.partition(sentences.LIST_IS_STALE)
-    cause = rest.partition(": ")[2]
-    has_failed = cause.startswith((sentences.RELOAD_FAILS, sentences.WRITE_FAILS))
-    return is_stale(finding) and has_failed and file in arguments
+    return finding.code == "list-rejected" and finding.file in arguments
 
 
 def is_new_fault(finding: Finding, before: Before, new_lists: str) -> bool:
     """All lists share one ID, so a stale list is compared by its file."""
     if is_stale(finding):
-        file = finding.text.partition(sentences.LIST_IS_STALE)[0]
-        if file in before.lists:
+        if finding.file in before.lists:
             return True
-        if file in new_lists:
+        if finding.file in new_lists:
             return False  # It waits for its first server, as on a new load balancer.
     return before.faults is not None and finding.id not in before.faults
 
