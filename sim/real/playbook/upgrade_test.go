@@ -24,13 +24,19 @@ func TestSiteOfTheLastReleaseIsUpgraded(t *testing.T) {
 		s.local("cp old/bin/serf bin")
 		s.releaseFirstVersion()
 	})
-	s.step("upgrade under traffic", func(s *site) {
+	s.step("upgrade under traffic, after a rotation", func(s *site) {
+		s.rotate("lb1") // which leaves the key files outdated
 		s.local(`ln -sfn "$REPO/cmd" cmd; cp new.deb bin/*.deb; cp "$REPO/bin/serf" bin`)
 		s.keepsUnits("lb1 web1 web2", func() {
 			s.losesNoRequest(func() { s.wants(s.play(""), "upgrade serf", "restart the agent") })
 		})
 	})
 	s.step("release and roll back", (*site).releaseAndRollBack)
+	s.step("a key file is new", func(s *site) {
+		s.on("web1", "cp /etc/serf/gossip.key /saved.key; serf keygen >/etc/serf/gossip.key")
+		s.rejects("", "web1: /etc/serf/gossip.key has a new key")
+		s.on("web1", "cp /saved.key /etc/serf/gossip.key")
+	})
 	s.step("FOLDER changes without the unit", func(s *site) {
 		s.edit("FOLDER=/srv", "FOLDER=/srv/shop")
 		s.play("")

@@ -35,6 +35,7 @@ class Facts:
     key_file: str  # the key in gossip.key, which a rotation does not change
     known_keys: list[str]  # digests of the keys that the cluster had in earlier runs
     unfinished: bool  # an earlier run has begun a change, but has not verified it
+    has_new_key_file: bool = False  # the agent would reject key_file, because it never had that key
     name: str | None = None  # of the running agent
     view: str | None = None  # the state of its view, such as "joined"
     alive: dict[str, str] = field(default_factory=dict)  # the IP addresses of the members, by name

@@ -36,6 +36,7 @@ def decide(listed: list[str], run: Run, others: Hosts) -> Decision:
             raise Stop(f"{', '.join(names)} lead to the same host. Give each its own ansible_host.")
 
     key = find_key(hosts) or create_key(hosts, silent)
+    require_no_new_key_file(run, key)
     final_names = {name: run[name].new_name if name in run else h.name for name, h in hosts.items()}
     require_unique_names(run, hosts, final_names)
     if not silent:
@@ -93,6 +94,17 @@ def require_witness(key: str, hosts: Hosts, silent: list[str]) -> None:
         raise Stop("Cannot tell which key is right: no agent that has joined the cluster responds, "
                    f"and {', '.join(silent)} may have a later key. Make one of these hosts "
                    "reachable, or remove them from the inventory if they are gone for good.")
+
+
+def require_no_new_key_file(run: Run, key: str) -> None:
+    """After a leak, the run would otherwise overwrite the new key file with the leaked key."""
+    names = [name for name, proposal in run.items()
+             if proposal.facts.has_new_key_file and proposal.facts.key_file != key]
+    if names:
+        raise Stop(f"{', '.join(names)}: /etc/serf/gossip.key has a new key, which the cluster "
+                   "does not use. To replace the cluster's key, stop all agents, give all hosts "
+                   "that file, and delete their /var/lib/serf/keyring.json. To keep the cluster's "
+                   "key, delete the new file.")
 
 
 def create_key(hosts: Hosts, silent: list[str]) -> str:

@@ -28,7 +28,8 @@ def main() -> Facts | Problem:
     ips = [address.ip for address in addresses()]
     facts = Facts(identity=host.digest(repr([os.uname().nodename, ips])), addresses=ips,
                   key=primary_key(), key_file=host.read(host.KEY).decode().strip(),
-                  known_keys=stored.keys, unfinished=stored.before is not None)
+                  known_keys=stored.keys, unfinished=stored.before is not None,
+                  has_new_key_file=has_new_key_file())
     if agent.is_running():
         try:
             running = agent.Agent()
@@ -44,6 +45,20 @@ def primary_key() -> str | None:
     """Returns the key with which the agent would start, or None."""
     keys = host.read_json(host.KEYRING) or host.read(host.KEY).decode().split()
     return keys[0] if keys else None
+
+
+def has_new_key_file() -> bool:
+    """Reports whether the key file is valid, but has a key that the agent has never had."""
+    keyring = host.read_json(host.KEYRING)
+    is_installed = host.read(host.KEY).decode().strip() in keyring
+    if not keyring or is_installed or not os.path.exists("/usr/bin/serf"):
+        return False
+
+    # Only the agent can tell a new key from one that a rotation has removed.
+    def accepts(*flags: str) -> bool:
+        return host.run("serf", "agent", "-validate", "-node=any", "-bind=127.0.0.1",
+                        "-encrypt-file=" + host.KEY, *flags, check=False).returncode == 0
+    return accepts() and not accepts("-keyring-file=" + host.KEYRING)
 
 
 def addresses() -> list[Address]:
