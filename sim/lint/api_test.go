@@ -33,25 +33,80 @@ var testTools = regexp.MustCompile(`^serf/sim/(real|testutil|mutants|transcript|
 
 // TestImportingProgramsStillCompile compares the exported names of the packages for programs with a
 // recorded list, so that each change shows in a review. Each line is one name with its type, or one
-// field or method. Internal parts and testTools may change freely.
+// field or method. An update removes any line except those of the names that the manual shows.
+// Internal parts and testTools may change freely.
 func TestImportingProgramsStillCompile(t *testing.T) {
 	current := exportedNames(t, moduleRoot)
 	internal := internalParts(t, current.lines)
 	current.lines = slices.DeleteFunc(current.lines, func(line string) bool { return internal[packageOf(line)] })
-	if *updateAPI {
-		testutil.WriteFile(t, apiFile, strings.Join(slices.Compact(current.lines), ""))
-		return
-	}
 	text, err := os.ReadFile(apiFile)
 	testutil.Require(t, err)
 	missing, added := compareAPI(slices.Collect(strings.Lines(string(text))), current)
-	if len(missing) > 0 {
-		t.Errorf("programs that use these names no longer compile. If users gain from that, run make update, "+
-			"and put the upgrade step into the changelog\n%s", strings.Join(missing, ""))
+	shown := shownIn(manualPages(t), missing)
+	if len(shown) > 0 {
+		t.Errorf("the manual shows these names, and programs that use them no longer compile. Restore them; "+
+			"if users gain from the change, put its step into the changelog and delete these lines from %s\n%s",
+			apiFile, strings.Join(shown, ""))
 	}
-	if len(added) > 0 {
-		t.Errorf("%d names are new. If programs need them, run make update\n%s", len(added), strings.Join(added, ""))
+	switch {
+	case *updateAPI:
+		lines := slices.Sorted(slices.Values(slices.Concat(current.lines, shown)))
+		testutil.WriteFile(t, apiFile, strings.Join(slices.Compact(lines), ""))
+	case len(missing) > len(shown) || len(added) > 0:
+		t.Errorf("the exported names have changed. If that is intended, run make update\nremoved:\n%sadded:\n%s",
+			strings.Join(missing, ""), strings.Join(added, ""))
 	}
+}
+
+// manualPages returns the texts of the README and of the pages in docs.
+func manualPages(t *testing.T) (pages []string) {
+	t.Helper()
+	for _, pattern := range []string{"README.md", "docs/*.md", "docs/*/*.md"} {
+		paths, _ := filepath.Glob(filepath.Join(moduleRoot, pattern)) // the pattern is valid
+		if len(paths) == 0 {
+			t.Fatalf("no page matches %s", pattern)
+		}
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			testutil.Require(t, err)
+			pages = append(pages, string(text))
+		}
+	}
+	return pages
+}
+
+// pageCode matches the code blocks of a page, and the code in its prose.
+var pageCode = regexp.MustCompile("(?s)```.*?```|`[^`]+`")
+
+// shownIn returns the lines whose name is in the code of a page that also uses the name's package.
+// A page calls a method on a variable, so the name of its type need not appear.
+func shownIn(pages, lines []string) []string {
+	var codes []string
+	for _, page := range pages {
+		codes = append(codes, strings.Join(pageCode.FindAllString(page, -1), "\n"))
+	}
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
+		full, _, _ := strings.Cut(strings.Fields(line)[1], "(")
+		name := regexp.MustCompile(`\b` + regexp.QuoteMeta(full[strings.LastIndexByte(full, '.')+1:]) + `\b`)
+		inPackage := regexp.MustCompile(`\b` + filepath.Base(packageOf(line)) + `\.[A-Z]`)
+		return !slices.ContainsFunc(codes, func(code string) bool { return inPackage.MatchString(code) && name.MatchString(code) })
+	})
+}
+
+func TestOnlyNamesInTheManualArePermanent(t *testing.T) {
+	pages := []string{
+		"Stop it, or see `ErrClosed`.\n```go\na := dns.Start(dns.Config{Bind: b})\na.Members()\n```\n",
+		"The RPC command has the field `Port`.",
+	}
+	shown := []string{
+		"func agent/dns.Start(agent/dns.Config) *agent/dns.Server\n", "field agent/dns.Config.Bind string\n",
+		"method *agent/dns.Server.Members() []string\n", "var agent/dns.ErrClosed error\n",
+	}
+	others := []string{
+		"method *agent/dns.Server.Stop()\n", "method *agent/dns.Server.Member() string\n",
+		"field agent/dns.Config.Port int\n", "func swim.Start()\n",
+	}
+	testutil.WantEqual(t, "the permanent names", shownIn(pages, slices.Concat(shown, others)), shown)
 }
 
 // packageOf returns the folder of the package that a line belongs to.
