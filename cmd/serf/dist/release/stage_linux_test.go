@@ -30,22 +30,26 @@ func TestManualPagesHaveTheDateOfTheCommit(t *testing.T) {
 	testutil.Want(t, "time of the pages", got, "1767323045")
 }
 
-func TestARMProgramFromAFaultyGoCausesAWarning(t *testing.T) {
+func Test32BitProgramFromAFaultyGoCausesAWarning(t *testing.T) {
 	dir := newStagingCheckout(t)
 	const fakeGo = `mkdir -p fake; printf '#!/bin/sh\ncat build\n' >fake/go; chmod +x fake/go; PATH=$PWD/fake:$PATH; `
 	for _, tt := range []struct {
-		version, goarch string
-		warns           bool
+		version, platform string
+		warns             bool
 	}{
-		{"go1.26rc2", "arm", true}, {"go1.26.0", "arm", true}, {"go1.26.8", "arm", true},
-		{"go1.26.8-X:nodwarf5", "arm", true}, {"go1.27rc1", "arm", true}, {"go1.27.1", "arm", true},
-		{"go1.26.9", "arm", false}, {"go1.26.12", "arm", false}, {"go1.27.2", "arm", false},
-		{"go1.27.10", "arm", false}, {"go1.28.0", "arm", false}, {"go1.26.8", "arm64", false},
+		{"go1.26rc2", "linux/arm", true}, {"go1.26.0", "linux/arm", true}, {"go1.26.8", "linux/arm", true},
+		{"go1.26.8-X:nodwarf5", "linux/arm", true}, {"go1.27rc1", "linux/arm", true}, {"go1.27.1", "linux/arm", true},
+		{"go1.26.9", "linux/arm", false}, {"go1.26.12", "linux/arm", false}, {"go1.27.2", "linux/arm", false},
+		{"go1.27.10", "linux/arm", false}, {"go1.28.0", "linux/arm", false}, {"go1.26.8", "linux/arm64", false},
+		{"go1.26.8", "linux/386", true}, {"go1.26.8", "linux/mipsle", true}, {"go1.26.9", "linux/386", false},
+		{"go1.26.8", "linux/mips", false}, {"go1.26.8", "linux/mips64le", false},
+		{"go1.26.8", "linux/amd64", false}, {"go1.26.8", "windows/386", false},
 	} {
-		testutil.WriteFile(t, dir+"/build", "bin/serf: "+tt.version+"\n\tbuild\tGOARCH="+tt.goarch+"\n")
+		goos, goarch, _ := strings.Cut(tt.platform, "/")
+		testutil.WriteFile(t, dir+"/build", "bin/serf: "+tt.version+"\n\tbuild\tGOARCH="+goarch+"\n\tbuild\tGOOS="+goos+"\n")
 		out := mustRunIn(t, dir, fakeGo+"rm -rf tree; cmd/serf/dist/stage bin/serf tree")
 		if strings.HasPrefix(out, "warning: ") != tt.warns || (out != "") != tt.warns {
-			t.Errorf("%s for %s: got %q, want a warning: %v", tt.version, tt.goarch, out, tt.warns)
+			t.Errorf("%s for %s: got %q, want a warning: %v", tt.version, tt.platform, out, tt.warns)
 		}
 	}
 }
