@@ -210,6 +210,7 @@ func TestPurgeLeavesNoFiles(t *testing.T) {
 	h.run("systemctl enable --now serf")
 	h.upgrade()
 	h.run("test ! -e /etc/init.d/serf; ! ls /etc/rc?.d/*serf")
+	h.run("touch /etc/systemd/system/serf.service.d/00-rpc.conf") // which postrm must delete too
 	h.run("dpkg --purge serf; ! ps -C serf")
 	left := h.run(`find /etc /usr /var -name 'serf' -o -name 'serf[.-]*' -o -name '_serf' -o -name '[SK][0-9][0-9]serf'`)
 	if left != "" {
