@@ -13,6 +13,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
+	"serf/agent/internal/netaddr"
 	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 	"serf/swim"
@@ -256,9 +257,15 @@ func (c *conclusion) unreachable(p *peer) finding {
 	case outcome == diag.OtherProtocol:
 		return finding{result: Warn, remote: true, text: "another program responds on its port, not with gossip", remedy: listener}
 	case outcome == diag.Closed:
-		return finding{result: Warn, remote: true, remedy: listener + "; " + compareLabels,
+		f := finding{result: Warn, remote: true, remedy: listener + "; " + compareLabels,
 			text: "connections are accepted and closed without a reply: possibly it is not the gossip port of an agent, " +
 				"or a proxy has no agent behind it, or the cluster labels differ"}
+		// Behind NAT, a connection to a public address also comes from one.
+		if netaddr.IsPublic(ip) || netaddr.IsPublic(c.local.advertised.Addr()) {
+			f.text += ", or that agent has no encryption key and therefore ignores public addresses"
+			f.remedy += "; read the log of that agent"
+		}
+		return f
 	case outcome == diag.Refused:
 		return finding{result: Warn, remote: true,
 			text:   "its host refuses connections: the agent has stopped or listens elsewhere, unless a firewall or another host answers in its place",

@@ -320,6 +320,11 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"seed of another cluster", withSeed(diag.Replied, view{}), "^warn seeds: .*possibly the cluster is split"},
 		{"load balancer", withSeed(diag.Replied, view{"n1": {address(1), true}}), ""},
 		{"seed with another label", withSeed(diag.OtherLabel, nil), "^warn seeds: .*rejects the cluster label"},
+		{"private seed that closes", withSeed(diag.Closed, nil), "or the cluster labels differ =>"},
+		{"public seed that closes", func(e *evidence, p *peer) {
+			withSeed(diag.Closed, nil)(e, p)
+			e.seeds[0].peers[0].addr = netip.MustParseAddrPort("203.0.113.9:7946")
+		}, "no encryption key and therefore ignores public addresses => .*read the log of that agent$"},
 		{"silent seed", withSeed(diag.NoAnswer, nil), "host is down .*or a firewall.*ping -c 3"},
 	} {
 		e := healthyEvidence()
