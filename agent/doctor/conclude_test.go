@@ -444,7 +444,9 @@ func TestOnlyAnotherKeyHasItsCode(t *testing.T) {
 	} {
 		e := healthyEvidence()
 		c.change(e, e.members[0])
-		found := slices.DeleteFunc(conclude(e), func(c Check) bool { return c.ID != "key" || c.Result == OK })
+		found := slices.DeleteFunc(conclude(e), func(c Check) bool {
+			return c.ID != "key" || c.Result == OK
+		})
 		if len(found) != 1 || found[0].Code != c.code {
 			t.Errorf("%s: got %+v, want one finding with the code %q", name, found, c.code)
 		}

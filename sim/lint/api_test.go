@@ -44,17 +44,17 @@ func TestImportingProgramsStillCompile(t *testing.T) {
 	missing, added := compareAPI(slices.Collect(strings.Lines(string(text))), current)
 	shown := shownIn(manualPages(t), missing)
 	if len(shown) > 0 {
-		t.Errorf("the manual shows these names, and programs that use them no longer compile. Restore them; "+
-			"if users gain from the change, put its step into the changelog and delete these lines from %s\n%s",
-			apiFile, strings.Join(shown, ""))
+		t.Errorf("the manual shows these names, and programs that use them no longer compile. "+
+			"Restore them; if users gain from the change, put its step into the changelog "+
+			"and delete these lines from %s\n%s", apiFile, strings.Join(shown, ""))
 	}
 	switch {
 	case *updateAPI:
 		lines := slices.Sorted(slices.Values(slices.Concat(current.lines, shown)))
 		testutil.WriteFile(t, apiFile, strings.Join(slices.Compact(lines), ""))
 	case len(missing) > len(shown) || len(added) > 0:
-		t.Errorf("the exported names have changed. If that is intended, run make update\nremoved:\n%sadded:\n%s",
-			strings.Join(missing, ""), strings.Join(added, ""))
+		t.Errorf("the exported names have changed. If that is intended, run make update\n"+
+			"removed:\n%sadded:\n%s", strings.Join(missing, ""), strings.Join(added, ""))
 	}
 }
 
@@ -87,9 +87,11 @@ func shownIn(pages, lines []string) []string {
 	}
 	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
 		full, _, _ := strings.Cut(strings.Fields(line)[1], "(")
-		name := regexp.MustCompile(`\b` + regexp.QuoteMeta(full[strings.LastIndexByte(full, '.')+1:]) + `\b`)
+		name := regexp.MustCompile(`\b` + full[strings.LastIndexByte(full, '.')+1:] + `\b`)
 		inPackage := regexp.MustCompile(`\b` + filepath.Base(packageOf(line)) + `\.[A-Z]`)
-		return !slices.ContainsFunc(codes, func(code string) bool { return inPackage.MatchString(code) && name.MatchString(code) })
+		return !slices.ContainsFunc(codes, func(code string) bool {
+			return inPackage.MatchString(code) && name.MatchString(code)
+		})
 	})
 }
 
@@ -99,7 +101,8 @@ func TestOnlyNamesInTheManualArePermanent(t *testing.T) {
 		"The RPC command has the field `Port`.",
 	}
 	shown := []string{
-		"func agent/dns.Start(agent/dns.Config) *agent/dns.Server\n", "field agent/dns.Config.Bind string\n",
+		"func agent/dns.Start(agent/dns.Config) *agent/dns.Server\n",
+		"field agent/dns.Config.Bind string\n",
 		"method *agent/dns.Server.Members() []string\n", "var agent/dns.ErrClosed error\n",
 	}
 	others := []string{
