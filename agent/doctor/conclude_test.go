@@ -320,6 +320,11 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"seed of another cluster", withSeed(diag.Replied, view{}), "^warn seeds: .*possibly the cluster is split"},
 		{"load balancer", withSeed(diag.Replied, view{"n1": {address(1), true}}), ""},
 		{"seed with another label", withSeed(diag.OtherLabel, nil), "^warn seeds: .*rejects the cluster label"},
+		{"private seed that closes", withSeed(diag.Closed, nil), "or the cluster labels differ =>"},
+		{"public seed that closes", func(e *evidence, p *peer) {
+			withSeed(diag.Closed, nil)(e, p)
+			e.seeds[0].peers[0].addr = netip.MustParseAddrPort("203.0.113.9:7946")
+		}, "no encryption key and therefore ignores public addresses => .*read the log of that agent$"},
 		{"silent seed", withSeed(diag.NoAnswer, nil), "host is down .*or a firewall.*ping -c 3"},
 	} {
 		e := healthyEvidence()
@@ -424,6 +429,26 @@ func TestEachAffectedMemberHasAnEntry(t *testing.T) {
 		}
 		if want := []string{id, "n2", "10.0.0.2:7946", id, "n4", "10.0.0.4:7946"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestOnlyAnotherKeyHasItsCode(t *testing.T) {
+	for name, c := range map[string]struct {
+		change change
+		code   string
+	}{
+		"member":         {gone(diag.OtherKey), "other-key"},
+		"join address":   {withSeed(diag.OtherKey, nil), "other-key"},
+		"missed install": {gone(diag.LacksKey), ""},
+	} {
+		e := healthyEvidence()
+		c.change(e, e.members[0])
+		found := slices.DeleteFunc(conclude(e), func(c Check) bool {
+			return c.ID != "key" || c.Result == OK
+		})
+		if len(found) != 1 || found[0].Code != c.code {
+			t.Errorf("%s: got %+v, want one finding with the code %q", name, found, c.code)
 		}
 	}
 }
