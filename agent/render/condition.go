@@ -23,6 +23,7 @@ type condition struct {
 	lists   map[string]rpc.RenderedList
 	// connection is View.Connection, or 0 if the agent is away or cannot take reports.
 	connection int
+	isRejected bool // problem is a failed write or reload
 }
 
 // publisher passes the condition of the loop to the service manager and the agent. Either may be
@@ -62,7 +63,7 @@ func (p *publisher) current() (c condition, isHung bool) {
 		return c, false
 	}
 	c.problem = fmt.Sprintf("cannot update %s: no progress for %v; this command was paused, or its disk or the template may be hung", p.file, p.timing.hung)
-	c.status, c.isKnown = "["+levelErr+"] "+c.problem, true
+	c.status, c.isKnown, c.isRejected = "["+levelErr+"] "+c.problem, true, false
 	return c, true
 }
 
@@ -119,7 +120,7 @@ func (p *publisher) serveAgent(ctx context.Context, connect func(context.Context
 func (p *publisher) report(ctx context.Context, client *rpc.Client) error {
 	for {
 		c, _ := p.current()
-		r := rpc.RenderReport{File: p.file, Problem: c.problem, Lists: c.lists, HasLists: true}
+		r := rpc.RenderReport{File: p.file, Problem: c.problem, IsRejected: c.isRejected, Lists: c.lists, HasLists: true}
 		if time.Since(c.at) > p.timing.viewAge {
 			// The loop may hang in a write that brings a server back.
 			r.Lists = withoutDrains(c.lists)

@@ -15,10 +15,10 @@ import (
 // newWatchedSite returns a site whose agent takes reports, and a function that waits for one with
 // a problem. "" waits until the file is current.
 func newWatchedSite(t *testing.T) (_ *site, awaitReport func(problem string)) {
-	var latest atomic.Pointer[[2]string]
+	var latest atomic.Pointer[rpc.RenderReport]
 	s := newSite(t, func(c *rpc.ServerConfig) {
 		c.TakeRenderReport = func(_ context.Context, _ rpc.RenderClient, r rpc.RenderReport) error {
-			latest.Store(&[2]string{r.File, r.Problem})
+			latest.Store(&r)
 			return nil
 		}
 	})
@@ -26,7 +26,9 @@ func newWatchedSite(t *testing.T) (_ *site, awaitReport func(problem string)) {
 		t.Helper()
 		testutil.Eventually(t, "a report with the problem "+problem, func() bool {
 			r := latest.Load()
-			return r != nil && r[0] == s.options.Out && strings.Contains(r[1], problem) && (problem != "" || r[1] == "")
+			isRejected := problem == "cannot write" || problem == "cannot reload"
+			return r != nil && r.File == s.options.Out && r.IsRejected == isRejected &&
+				strings.Contains(r.Problem, problem) && (problem != "" || r.Problem == "")
 		})
 	}
 }
@@ -56,6 +58,13 @@ func TestAgentLearnsWhetherTheFileIsCurrent(t *testing.T) {
 	awaitReport("cannot write")
 	testutil.Require(t, os.Remove(obstacle))
 	awaitReport("")
+}
+
+func TestAgentLearnsOfAFailedReload(t *testing.T) {
+	s, awaitReport := newWatchedSite(t)
+	s.options.Reload = "exit 1"
+	s.start()
+	awaitReport("cannot reload")
 }
 
 func TestHashiCorpSerfGetsOneReport(t *testing.T) {

@@ -309,6 +309,7 @@ func (k *keeper) condition() condition {
 	c := condition{
 		at: cmp.Or(k.executor.began, time.Now()), status: "preparing " + k.options.Out,
 		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload", "agent"), lists: k.listReports(),
+		isRejected: k.log.first("text") == "" && k.log.first("file", "reload") != "",
 	}
 	if p := k.output.current; p != nil {
 		c.status = fmt.Sprintf("keeping %s (%s)", k.options.Out, p.summary())

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -89,10 +88,9 @@ func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
 	wantFile(t, dir+"out", textOf(dir+"template"))
 	examples, _ := filepath.Glob("../../cmd/serf/dist/render/*.tmpl")
 	testutil.Want(t, "examples", len(examples), 7)
-	// An upgrade gives sites that use the examples directly these additions, and no other change.
-	added := regexp.MustCompile(` max_fails=0|(?m)^  (#|option http-server-close|http-check expect).*\n`)
+	// An upgrade must not change the lists of sites that use the examples directly.
 	for _, path := range examples {
-		if text := added.ReplaceAllString(textOf(path), ""); !strings.Contains(textOf(dir+"template"), text) {
+		if text := textOf(path); !strings.Contains(textOf(dir+"template"), text) {
 			t.Errorf("%s gives a new text:\n%s", path, text)
 		}
 	}

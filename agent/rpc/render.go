@@ -11,6 +11,8 @@ import (
 type RenderReport struct {
 	// Problem says why File is stale, and is empty if it is current.
 	File, Problem string
+	// IsRejected reports that Problem is a failure to write File, or to reload its program.
+	IsRejected bool `codec:",omitempty"`
 	// Lists has the services that the template uses, by name.
 	Lists map[string]RenderedList `codec:",omitempty"`
 	// HasLists is false if the client cannot confirm a drain.

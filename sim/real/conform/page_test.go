@@ -59,7 +59,7 @@ func TestCommandForOneCheckNeedsNoRPC(t *testing.T) {
 	for _, command := range pageCommands(t, "bin/conform ") {
 		command = strings.Replace(command, "bin/conform", "'"+self+"'", 1)
 		wantPassingCommand(t, command, gossipOnly(t, process.Ours))
-		// The manual of an earlier release has the command without a level.
+		// The name of a check is enough to select it, without a level.
 		wantPassingCommand(t, strings.Replace(command, "-level=wire", "", 1), gossipOnly(t, process.Ours))
 	}
 }

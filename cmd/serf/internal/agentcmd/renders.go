@@ -195,17 +195,20 @@ func (f *renderedFiles) findings() map[string]doctor.Check {
 }
 
 func (r *renderReport) finding(now time.Time) doctor.Check {
-	c, file := doctor.Check{ID: "render", Result: doctor.Warn}, journal.QuoteUnprintable(r.File)
+	c, file := doctor.Check{ID: "render", Result: doctor.Warn, File: r.File}, journal.QuoteUnprintable(r.File)
 	switch {
 	case r.isGone(now):
 		c.Text = fmt.Sprintf("%s is no longer kept current: its serf render has exited or is frozen, and last reported %v ago",
 			file, now.Sub(r.at).Round(time.Second))
-		c.Remedy = seeStaleLists
+		c.Code, c.Remedy = "list-abandoned", seeStaleLists
 	case r.Problem != "":
 		c.Text = fmt.Sprintf("%s has been stale for %v: %s", file, now.Sub(r.staleAt).Round(time.Second), journal.QuoteUnprintable(r.Problem))
-		c.Remedy = seeStaleLists
+		c.Code, c.Remedy = "list-stale", seeStaleLists
+		if r.IsRejected {
+			c.Code = "list-rejected"
+		}
 	default:
-		c.Result, c.Text = doctor.OK, "serf render keeps "+file+" current"
+		c.Code, c.Result, c.Text = "list-current", doctor.OK, "serf render keeps "+file+" current"
 	}
 	return c
 }

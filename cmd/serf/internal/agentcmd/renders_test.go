@@ -51,6 +51,26 @@ func TestRenderedFileIsCurrentStaleOrGone(t *testing.T) {
 	})
 }
 
+func TestFindingOfAFileHasItsCodeAndPath(t *testing.T) {
+	for code, report := range map[string]rpc.RenderReport{
+		"list-current":   {File: "/web"},
+		"list-stale":     {File: "/web", Problem: "any"},
+		"list-rejected":  {File: "/web", Problem: "any", IsRejected: true},
+		"list-abandoned": {File: "/web", Problem: "any", IsRejected: true},
+	} {
+		var f renderedFiles
+		connection, disconnect := context.WithCancel(t.Context())
+		testutil.Require(t, f.take(connection, rpc.RenderClient{}, report))
+		if code == "list-abandoned" {
+			disconnect()
+		}
+		if got := f.checks(); len(got) != 1 || got[0].Code != code || got[0].File != "/web" {
+			t.Errorf("got %+v, want the code %s for /web", got, code)
+		}
+		disconnect()
+	}
+}
+
 func TestWorkingCommandDoesNotHideAStuckOne(t *testing.T) {
 	var f renderedFiles
 	other, cancel := context.WithCancel(t.Context())
