@@ -83,8 +83,8 @@ func TestChangedConfiguration(t *testing.T) {
 			}
 		},
 		"key-and-keyring": func(w *world) {
+			w.start(1, w.keyFlag(key2))
 			keyring := "-keyring-file=" + w.file(`["`+key2+`"]`)
-			w.start(1, keyring)
 			a := w.Add(process.Ours, keyring, "-config-file="+w.file(`{"encrypt_key": "`+key1+`"}`))
 			w.match(w.examine(a, a.Args[1:]...), "^fail config: .* => .*remove encrypt_key", "maybe config: ignoring the configured")
 			w.follow("correct this now", "remove encrypt_key")

@@ -132,6 +132,11 @@ func TestKeysAndLabels(t *testing.T) {
 			for _, a := range m {
 				w.must(os.WriteFile(flagOf(a, "-encrypt-file"), []byte(key2), 0))
 			}
+			w.diagnoseQuickly(m[1], "^fail config: the configured encryption key is new", "maybe ^fail key: ")
+			// If only the keyring is restored from a backup, the agent cannot tell that the key is new.
+			m[1].Kill()
+			w.must(os.Remove(flagOf(m[1], "-keyring-file") + ".sealed"))
+			w.Join(m[1])
 			w.diagnoseQuickly(m[1], "^warn config: ignoring the configured encryption key.* => .*rename the keyring file and restart", "maybe ^fail key: ")
 			w.follow("only if the keyring file lacks that key")
 			w.renameKeyring(m[1])

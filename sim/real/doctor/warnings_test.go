@@ -30,9 +30,9 @@ func TestWarningsOfTheStart(t *testing.T) {
 	scenarios := map[string]func(w *world){
 		"certificate":  renewCertificate,
 		"changed-key":  changedKey,
+		"empty-key":    emptyKey,
 		"secrets":      hideSecrets,
 		"other-user":   otherUser,
-		"single-start": singleStart,
 		"socket-users": socketUsers,
 	}
 	const stepsPerScenario = 12 // more would delay the end of the suite
@@ -211,18 +211,20 @@ func otherUser(w *world) {
 	}
 }
 
-// singleStart adds a keyring file to a configuration with encrypt_key.
-func singleStart(w *world) {
-	w.start(1, w.keyFlag(key2))
-	a := w.Add(process.Ours, "-config-dir=d")
+// emptyKey passes an optional key that is not set, in a variable and in a flag.
+func emptyKey(w *world) {
+	w.start(1)
+	a := w.Add(process.Ours)
 	run := w.inDirectory(a)
-	run(`conf '"keyring_file": "keyring", "encrypt_key": "` + key2 + `"'`)
-	setting := w.part(w.configProblems(a), `use '(\w+)' \(-encrypt-file\) instead`)
-	run(fmt.Sprintf(`echo %s >key; conf '"keyring_file": "keyring", %q: "key"'`, key2, setting))
-	for range 2 {
-		w.restart([]agent{a})
-		w.cured(a, "-quick")
-	}
+	run("var SERF_AGENT_ENCRYPT_KEY=")
+	w.part(w.configProblems(a), "set the variable, or remove it")
+	run("var")
+	a.Args = append(a.Args, "-encrypt=")
+	optional := w.part(w.configProblems(a), `if it is optional, write (\S+\})`)
+	flags := w.paste(new(process.Agent), "VALUE=; echo "+optional)
+	a.Args = append(a.Args[:len(a.Args)-1], strings.Fields(flags)...)
+	w.Join(a)
+	w.cured(a, "-quick")
 }
 
 // changedKey replaces the key file beside a keyring file, first on purpose and then by mistake.
@@ -234,8 +236,8 @@ func changedKey(w *world) {
 	a.Launch(w)
 	w.must(a.AwaitReady(w.Context()))
 	for _, c := range []struct{ change, step, remedy string }{
-		{"echo " + key2 + " >key", "to use it, delete that file", "rm keyring"},
-		{"serf keygen >key", "otherwise restore the previous key", "echo " + key2 + " >key"},
+		{"echo " + key2 + " >key", "to use the configured key, delete keyring", "rm keyring"},
+		{"serf keygen >key", "otherwise restore the key of the cluster", "echo " + key2 + " >key"},
 	} {
 		a.Kill()
 		run(c.change)
