@@ -108,7 +108,8 @@ func TestMakeInstallWorksInAHomeDirectory(t *testing.T) {
 	h.waitFor(as + "serf members -status=alive | grep two")
 	h.run(as + "man serf-handlers | grep SERF_EVENT")
 
-	h.run(as + "sh -ec '" + unpack + "; make -C src uninstall PREFIX=$HOME/.local; rm -r src'")
+	const own = ".local/lib/serf/install-shop .local/share/serf/render/shop.tmpl"
+	h.run(as + "sh -ec 'touch " + own + "; " + unpack + "; make -C src uninstall PREFIX=$HOME/.local; rm -r src " + own + "'")
 	if left := h.run("find /home/alice -type f"); left != "" {
 		t.Errorf("files after the removal: got %s, want none", left)
 	}
