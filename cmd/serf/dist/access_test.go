@@ -15,6 +15,7 @@ func TestHostFromDebianGetsTheDefaults(t *testing.T) {
 	h.waitFor("serf members")
 	h.wants(h.upgrade(), "every local user can stop the agent", "no snapshot", "/usr/share/doc/serf/reference/differences.md")
 	h.wants(h.run("! runuser -u nobody -- serf keys -list"), "Permission denied")
+	h.wants(h.run("! runuser -u nobody -- cat /etc/serf/serf.json"), "Permission denied")
 	h.run("runuser -u nobody -- serf tags -set a=b")
 	h.run("cp /usr/lib/serf/defaults.json /etc/serf/00-defaults.json; systemctl restart serf")
 	h.wants(h.run("! runuser -u nobody -- serf tags -set a=b"), "Permission denied", "as root on the agent's host")

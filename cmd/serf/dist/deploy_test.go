@@ -57,9 +57,7 @@ func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
 		h.run(fmt.Sprintf("grep build%d /root/running", i))
 	}
 
-	// A user who could open a lock could hold up a rollback. This host has had Debian's package, so
-	// it needs the command that Deploy has for that case.
-	h.run("chmod o-rx /var/lib/serf")
+	// A user who could open a lock could hold up a rollback. This host has had Debian's package.
 	for _, lock := range []string{regexp.MustCompile(`\S+\.lock`).FindString(handler), "/srv/releases/.lock"} {
 		h.wants(h.run("! setpriv --reuid=www-data --regid=www-data --init-groups flock "+lock+" true"), "Permission denied")
 	}

@@ -41,3 +41,20 @@ func TestAgentOfAnyUserWorksWithoutTheService(t *testing.T) {
 	h.run("serf keys -list -rpc-addr=127.0.0.1:7373")
 	h.wants(h.run("! runuser -u www-data -- serf keys -list -rpc-addr=127.0.0.1:7373"), "Permission denied", "rpc_other_users")
 }
+
+func TestSwitchedHostKeepsTheUserOfItsAgent(t *testing.T) {
+	for name, unit := range map[string]string{
+		"drop-in":  `mkdir serf.service.d; printf '[Service]\nUser=gossip\nGroup=gossip\n' >serf.service.d/user.conf`,
+		"own unit": `printf '[Service]\nUser=gossip\nExecStart=/usr/bin/serf agent -config-dir=/etc/serf\n' >serf.service`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newHost(t)
+			h.run(`useradd gossip; echo "{\"encrypt_key\": \"$(serf keygen)\"}" >/etc/serf/serf.json
+				cd /etc/systemd/system; ` + unit + "; systemctl daemon-reload; systemctl start serf")
+			h.waitFor("serf members")
+			h.upgrade()
+			h.waitFor("serf keys -list && runuser -u www-data -- serf event hello")
+		})
+	}
+}
