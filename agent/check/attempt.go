@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"strings"
 	"time"
 
@@ -27,30 +26,12 @@ const (
 	restWait = 100 * time.Millisecond
 	// quotedBytesMax is the maximum length of the text of a service or program in a reason.
 	quotedBytesMax = 200
-	// redirectsMax is enough for a change of the host, the scheme and the final slash.
-	redirectsMax = 3
 )
-
-// redirect is the result of an attempt that has passed with a redirect to this target.
-type redirect string
-
-func (r redirect) Error() string { return "redirect to " + string(r) }
 
 // badStatus is the status of a response that fails.
 type badStatus int
 
 func (s badStatus) Error() string { return fmt.Sprintf("status %d", int(s)) }
-
-// HTTPStatus tells serf render that the request has reached the server.
-func (s badStatus) HTTPStatus() int { return int(s) }
-
-// followed is the result of an attempt that has reached its path after a redirect.
-type followed struct {
-	via     redirect
-	failure error // nil for a pass
-}
-
-func (f followed) Error() string { return fmt.Sprintf("%v after a %v", f.failure, f.via) }
 
 // attempt tests the service that is advertised at addr once. It returns the reason if it fails, a
 // redirect, or followed.
@@ -60,59 +41,21 @@ func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
 	}
 	hosts := hostAddrs(c.hostName(), addr.Addr())
 	err := c.connect(ctx, hosts, addr)
-	if r, isRedirect := errors.AsType[redirect](err); isRedirect {
+	if r, ok := errors.AsType[redirect](err); ok {
 		return c.follow(ctx, hosts, addr, r)
 	}
 	return err
 }
 
-// follow asks this port again while redirects change only the scheme, the host name or the final
-// slash, because frameworks and proxies send those without running the application. It requests no
-// other page, such as a login, which may be slow or have a rate limit. It returns followed, or first
-// if it has not reached the path.
-func (c Check) follow(ctx context.Context, hosts []netip.Addr, addr netip.AddrPort, first redirect) error {
-	if deadline, ok := ctx.Deadline(); ok { // a slow page must not fail the attempt
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*3/4)
-		defer cancel()
-	}
-	path, _, _ := strings.Cut(c.path, "?")
-	query, target := c.path[len(path):], string(first)
-	for hop := range redirectsMax {
-		u, err := url.Parse(target)
-		if err != nil || strings.TrimSuffix(u.EscapedPath(), "/") != strings.TrimSuffix(path, "/") {
-			if hop > 0 {
-				return followed{via: first} // the application has sent this one
-			}
-			break
-		}
-		previous := c
-		c.path, c.host = cmp.Or(u.EscapedPath(), "/")+query, cmp.Or(u.Host, c.host)
-		c.isForwarded = c.isForwarded || u.Scheme == "https"
-		if c == previous {
-			// The server ignores the header. Port 443 is no alternative, because it may belong to a
-			// load balancer, which would let another server respond.
-			break
-		}
-		response, err := c.request(ctx, hosts, addr)
-		if err != nil {
-			break
-		}
-		if target = location(response); response.StatusCode/100 != 3 || target == "" {
-			return followed{first, Check{}.judge(response)}
-		}
-	}
-	return first
-}
-
 // AttemptAt tests the server at addr once, which may be on another host. It returns the reason if
-// that fails. A check with a URL uses the port of the URL. A check with exec: always fails.
+// that fails, which wraps a [*net.OpError] if there was no connection. A check with a URL uses the
+// port of the URL. A check with exec: always fails.
 func (c Check) AttemptAt(ctx context.Context, addr netip.AddrPort) error {
 	if c.command != "" {
 		return errors.New("a program cannot test another host")
 	}
 	err := c.connect(ctx, []netip.Addr{addr.Addr()}, addr)
-	if _, isRedirect := errors.AsType[redirect](err); isRedirect {
+	if isRedirect(err) {
 		return nil
 	}
 	return err
@@ -154,12 +97,6 @@ func (c Check) request(ctx context.Context, hosts []netip.Addr, addr netip.AddrP
 		headers += "\r\nX-Forwarded-Proto: https"
 	}
 	return get(conn, headers, c.path)
-}
-
-// location returns the target of a redirect without its query, which can have secrets.
-func location(response *http.Response) string {
-	target, _, _ := strings.Cut(response.Header.Get("Location"), "?")
-	return target
 }
 
 // judge returns the result of an attempt with this response.

@@ -72,33 +72,6 @@ func TestAttemptsOverTheNetwork(t *testing.T) {
 	wantReason(t, "a closed port", Check{}.attempt(t.Context(), addr), addr.String()+": ")
 }
 
-func TestOnlyARedirectToTheSamePathIsFollowed(t *testing.T) {
-	secure := httptest.NewTLSServer(http.NotFoundHandler())
-	defer secure.Close()
-	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		isForwarded := r.Header.Get("X-Forwarded-Proto") == "https"
-		switch path := r.URL.Path; {
-		case path == "/tls":
-			http.Redirect(w, r, secure.URL+path, http.StatusFound)
-		case path == "/deaf", !isForwarded && path != "/":
-			http.Redirect(w, r, "https://"+r.Host+path, http.StatusFound)
-		case path == "/", path == "/private":
-			http.Redirect(w, r, "/login", http.StatusFound)
-		case path == "/slash":
-			http.Redirect(w, r, "/slash/", http.StatusFound)
-		case r.URL.RawQuery != "a=b":
-			w.WriteHeader(http.StatusBadGateway)
-		}
-	}))
-	defer plain.Close()
-	for path, want := range map[string]string{
-		"/": "redirect to /login", "/deaf": "redirect to https", "/tls": "redirect to https", "/up": "status 502 after",
-		"/slash": "status 502 after", "/slash?a=b": "<nil> after", "/private": "<nil> after",
-	} {
-		wantReason(t, path, Check{path: path}.attempt(t.Context(), netip.MustParseAddrPort(plain.Listener.Addr().String())), want)
-	}
-}
-
 func TestURLIsTestedOnThisHost(t *testing.T) {
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, _, _ := strings.Cut(r.Host, ":")

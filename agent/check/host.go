@@ -64,9 +64,18 @@ func dial(ctx context.Context, addrs []netip.Addr, port uint16) (_ net.Conn, fir
 			return conn, nil
 		}
 		if cause, ok := errors.AsType[*os.SyscallError](err); ok {
-			err = fmt.Errorf("%v: %w", to, cause.Err)
+			err = shortened{fmt.Sprintf("%v: %v", to, cause.Err), err}
 		}
 		first = cmp.Or(first, err)
 	}
 	return nil, first
 }
+
+// shortened is an error with a shorter text than its cause.
+type shortened struct {
+	text  string
+	cause error
+}
+
+func (s shortened) Error() string { return s.text }
+func (s shortened) Unwrap() error { return s.cause }

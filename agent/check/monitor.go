@@ -255,8 +255,8 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 		return false
 	}
 	failure = s.resolve(failure)
-	r, isRedirect := errors.AsType[redirect](failure)
-	if isRedirect {
+	r, ok := errors.AsType[redirect](failure)
+	if ok {
 		// A proxy that redirects to HTTPS passes even while the application is down.
 		failure = nil
 		m.warnOfRedirect(s, r)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -12,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -567,27 +567,23 @@ func TestResultBeforeStartIsAnnounced(t *testing.T) {
 	})
 }
 
-func TestARefusalShowsAnExit(t *testing.T) {
-	refused := func(context.Context) error { return fmt.Errorf("10.0.0.1:80: %w", syscall.ECONNREFUSED) }
-	withFixture(t, pass, func(f *fixture) {
-		f.attempt(fail, fail, pass)
-		testutil.Want(t, "no exit after errors", f.monitor.Statuses()[0].ExitedAt.IsZero(), true)
-		f.attempt(refused)
-		status := f.monitor.Statuses()[0]
-		testutil.Want(t, "no exit after a refusal", status.ExitedAt.IsZero(), false)
-		testutil.Want(t, "up", status.Up && status.DownAt.IsZero(), true)
-	})
-}
-
-func TestFailureAfterARedirectCountsOnceThePathHasWorked(t *testing.T) {
-	works := func(context.Context) error { return followed{via: "https://a/up"} }
-	broken := func(context.Context) error { return followed{"https://a/up", badStatus(500)} }
-	withFixture(t, broken, func(f *fixture) {
-		f.attempt(broken, broken, broken)
-		testutil.Want(t, "at first", f.monitor.Statuses()[0].String(), "up")
-		f.attempt(works, broken, broken, broken)
-		testutil.Want(t, "later", f.monitor.Statuses()[0].String(), "down: status 500 after a redirect to https://a/up")
-	})
+func TestOneRefusalShowsAnExitButChangesNoTag(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	testutil.Require(t, err)
+	listener.Close()
+	refusal := Check{}.attempt(t.Context(), netip.MustParseAddrPort(listener.Addr().String()))
+	for failure, isExit := range map[error]bool{
+		refusal: true, badStatus(502): true, followed{"/up/", badStatus(502)}: true,
+		badStatus(503): false, errors.New("no result after 2s"): false,
+	} {
+		withFixture(t, pass, func(f *fixture) {
+			f.attempt(func(context.Context) error { return failure }, pass)
+			f.want("up", "port_http=80")
+			status := f.monitor.Statuses()[0]
+			testutil.Want(t, fmt.Sprint("an exit after ", failure), !status.ExitedAt.IsZero(), isExit)
+			testutil.Want(t, "it was never down", status.DownAt.IsZero(), true)
+		})
+	}
 }
 
 func TestRedirectIsKnownWhileItKeepsTheServiceUp(t *testing.T) {
