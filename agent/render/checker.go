@@ -2,13 +2,16 @@ package render
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"strings"
 	"sync"
 	"time"
 
 	"serf/agent/check"
+	"serf/agent/internal/serverlist"
 )
 
 // attemptsMax limits the concurrent checks, and so the open files.
@@ -145,11 +148,33 @@ func (c *checker) attempt(ctx context.Context, t target) error {
 		return ctx.Err()
 	}
 	deadline := time.Now().Add(c.timing.checkTimeout)
-	ctx, cancel := context.WithDeadline(ctx, deadline)
+	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	failure := c.checks[t.service].AttemptAt(ctx, t.addr)
+	failure := c.checks[t.service].AttemptAt(limited, t.addr)
+	reason := failure
 	if failure != nil && !time.Now().Before(deadline) {
-		return fmt.Errorf("no result after %v", c.timing.checkTimeout)
+		reason = fmt.Errorf("no result after %v", c.timing.checkTimeout)
 	}
-	return failure
+	if c.isUnreached(ctx, t.addr, failure) {
+		return serverlist.Unreached{Err: reason}
+	}
+	return reason
+}
+
+// isUnreached reports whether an attempt has failed, and addr does not accept connections.
+func (c *checker) isUnreached(ctx context.Context, addr netip.AddrPort, failure error) bool {
+	op, ok := errors.AsType[*net.OpError](failure)
+	if !ok || op.Op != "dial" {
+		return false
+	}
+	if tried, ok := op.Addr.(*net.TCPAddr); ok && tried.Port == int(addr.Port()) {
+		return true
+	}
+	// A URL can name a health port that is closed to other hosts, unlike the port for requests.
+	dialer := net.Dialer{Timeout: c.timing.checkTimeout / 2}
+	conn, err := dialer.DialContext(ctx, "tcp", addr.String())
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err != nil
 }

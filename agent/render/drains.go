@@ -100,7 +100,7 @@ func (k *keeper) listReports() map[string]rpc.RenderedList {
 			reports[name] = rpc.RenderedList{
 				Unserved:     k.page != nil && k.page.insteadOf(name) != "",
 				CheckFailure: k.log.first(checkSubject(name)),
-				OnlyReached:  k.samplers[name].OnlyPassing(),
+				OnlyReached:  k.samplers[name].OnlyReached(),
 			}
 		}
 	}

@@ -3,6 +3,10 @@ package render
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
 	"testing"
 
 	"serf/agent/internal/serverlist"
@@ -35,6 +39,49 @@ func TestEachServerThatFailsTheCheckIsReported(t *testing.T) {
 	s.c.isSick.Store(false)
 	awaitList("http", rpc.RenderedList{})
 	s.awaitLog("resolved: -check")
+}
+
+// closedAddr returns a local address that refuses connections.
+func closedAddr() string {
+	gone := httptest.NewServer(nil)
+	gone.Close()
+	return gone.Listener.Addr().String()
+}
+
+func TestOnlyAClosedPortMakesAServerUnreached(t *testing.T) {
+	private := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+	defer private.Close()
+	open, closed := private.Listener.Addr().String(), closedAddr()
+	for name, c := range map[string]struct {
+		check, addr string
+		isUnreached bool
+	}{
+		"closed port":         {"/healthz", closed, true},
+		"both ports closed":   {"http://" + closedAddr() + "/healthz", closed, true},
+		"private health path": {"/healthz", open, false},
+		"private health port": {"http://" + closed + "/healthz", open, false},
+		"wrong scheme":        {"https://" + open + "/healthz", open, false},
+	} {
+		checks, err := parseChecks([]string{"http=" + c.check})
+		testutil.Require(t, err)
+		failure := newChecker(checks, fastTiming).attempt(t.Context(), target{"http", "a", netip.MustParseAddrPort(c.addr)})
+		_, isUnreached := errors.AsType[serverlist.Unreached](failure)
+		if failure == nil || isUnreached != c.isUnreached {
+			t.Errorf("%s: got %#v, want a failure with Unreached: %v", name, failure, c.isUnreached)
+		}
+	}
+}
+
+func TestOnlyReachedServerIsReported(t *testing.T) {
+	s, awaitList := newListedSite(t)
+	closed := closedAddr()
+	_, s.b.port, _ = strings.Cut(closed, ":")
+	s.c.isDown.Store(true)
+	s.start()
+	failure := strings.Replace(failsFor("b", "").CheckFailure, "status 503", closed+": connection refused", 1)
+	awaitList("http", rpc.RenderedList{OnlyReached: "a", CheckFailure: failure})
+	s.c.isDown.Store(false)
+	awaitList("http", rpc.RenderedList{CheckFailure: failure})
 }
 
 func TestPassesOfOtherServersDoNotClearAWrongCheck(t *testing.T) {

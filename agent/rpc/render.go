@@ -28,7 +28,8 @@ type RenderedList struct {
 	// CheckFailure names the servers that are announced as working but keep failing -check, with
 	// the reason. It is empty if there are none.
 	CheckFailure string `codec:",omitempty"`
-	// OnlyReached names the server that passes -check, if all other servers in the list fail it.
+	// OnlyReached names the server that accepts the connections of -check, if the list has other
+	// working servers and none of them does.
 	OnlyReached string `codec:",omitempty"`
 }
 

@@ -41,8 +41,14 @@ type sample struct {
 	failure  error     // of the latest attempt, even from before it left the list
 	counts   bool      // failure makes the check wrong
 
-	hasPassed bool // since it entered the list
+	hasResult bool // even from before it left the list
 }
+
+// Unreached is the failure of an attempt if the server's port does not accept connections.
+type Unreached struct{ Err error }
+
+func (u Unreached) Error() string { return u.Err.Error() }
+func (u Unreached) Unwrap() error { return u.Err }
 
 // SampleFailure is an announced server that keeps failing the check.
 type SampleFailure struct {
@@ -74,7 +80,7 @@ func (s *Sampler) Update(now time.Time, l *List, servers []Server, self string) 
 		if s.byName[name] == nil && l.Known[name] != nil {
 			// A firewall outlasts a deploy, so the check is wrong again when this server returns.
 			// But the server may also have been down, so it is reported only after new failures.
-			s.byName[name] = &sample{name: name, addr: e.addr, testedAt: e.testedAt, failure: e.failure, counts: e.counts}
+			s.byName[name] = &sample{name: name, addr: e.addr, testedAt: e.testedAt, failure: e.failure, counts: e.counts, hasResult: e.hasResult}
 		}
 	}
 	if s.current != nil && s.byName[s.current.name] != s.current {
@@ -129,10 +135,11 @@ func (s *Sampler) Record(server Server, failure error) bool {
 		return false
 	}
 	e.counts = failure != nil && (e.failure != nil || !s.hasResult)
-	s.current, s.hasResult, e.failure = nil, true, failure
+	s.current, s.hasResult = nil, true
+	e.failure, e.hasResult = failure, true
 	e.failures++
 	if failure == nil {
-		e.failures, e.hasPassed = 0, true
+		e.failures = 0
 	}
 	// No firewall blocks the local server, so its pass says nothing about the others.
 	if failure == nil && (!e.isLocal || len(s.samples) == 1) {
@@ -147,21 +154,18 @@ func (s *Sampler) Record(server Server, failure error) bool {
 // check stays wrong until another server passes, because it may fail everywhere.
 func (s *Sampler) IsCheckWrong() bool { return s.isCheckWrong }
 
-// OnlyPassing returns the name of the server that passes the check if no other responds, or "".
-// Unlike a wrong check, a firewall lets some servers pass.
-func (s *Sampler) OnlyPassing() string {
-	passing := slices.DeleteFunc(slices.Clone(s.samples), (*sample).isUnreached)
-	if len(passing) != 1 || len(s.samples) == 1 || !passing[0].hasPassed || passing[0].failure != nil {
+// OnlyReached returns the name of the server that was reached in its latest attempt, if there are
+// others and all of them were [Unreached]. Otherwise it returns "". Other failures do not count,
+// because a server may deny its health path to other hosts, and still serve their requests.
+func (s *Sampler) OnlyReached() string {
+	rest := slices.DeleteFunc(slices.Clone(s.samples), func(e *sample) bool {
+		_, isUnreached := errors.AsType[Unreached](e.failure)
+		return isUnreached
+	})
+	if len(s.samples) < 2 || len(rest) != 1 || !rest[0].hasResult {
 		return ""
 	}
-	return passing[0].name
-}
-
-// isUnreached is false for any HTTP status. A server may answer its health path only for its own
-// host, and a load balancer does not hide such a response from visitors.
-func (e *sample) isUnreached() bool {
-	var status interface{ HTTPStatus() int }
-	return e.failure != nil && !errors.As(e.failure, &status)
+	return rest[0].name
 }
 
 // Failures returns the servers that have failed failuresToWarn attempts in a row.

@@ -15,10 +15,11 @@ type sampling struct {
 	list List
 	view string
 	now  time.Time
+	err  error // of a server that fails
 }
 
 func newSampling(t *testing.T, view string) *sampling {
-	s := &sampling{Sampler: Sampler{Interval: 10 * time.Second}, t: t, list: List{Service: "http"}, now: start}
+	s := &sampling{Sampler: Sampler{Interval: 10 * time.Second}, t: t, list: List{Service: "http"}, now: start, err: errSick}
 	s.see(view)
 	return s
 }
@@ -37,7 +38,7 @@ func (s *sampling) wantTurns(want, failing string) {
 		s.see(s.view)
 		if server, isDue := s.Next(s.now); isDue {
 			got += server.Name
-			s.Record(server, map[bool]error{true: errSick}[strings.Contains(failing, server.Name)])
+			s.Record(server, map[bool]error{true: s.err}[strings.Contains(failing, server.Name)])
 		}
 	}
 	testutil.Want(s.t, "turns", got, want)
@@ -59,18 +60,27 @@ func TestServersAreSampledInTurn(t *testing.T) {
 	s.want(false, "")
 }
 
-func TestOnlyAFirewallLeavesOnePassingServer(t *testing.T) {
+func TestOnlyAFirewallLeavesOneReachedServer(t *testing.T) {
 	s := newSampling(t, "a b")
+	s.err = Unreached{errSick}
 	s.wantTurns("aa", "ab")
-	testutil.Want(t, "before its test", s.OnlyPassing(), "")
+	testutil.Want(t, "before its test", s.OnlyReached(), "")
 	s.wantTurns("abb", "ab")
-	testutil.Want(t, "with a wrong check", s.OnlyPassing(), "")
+	testutil.Want(t, "without any reached server", s.OnlyReached(), "")
 	s.wantTurns("ab", "a")
-	testutil.Want(t, "with a firewall", s.OnlyPassing(), "b")
-	s.see("a,drained b")
-	testutil.Want(t, "alone", s.OnlyPassing(), "")
-	s.see("a b")
-	testutil.Want(t, "after the install on the other", s.OnlyPassing(), "b")
+	testutil.Want(t, "with a firewall", s.OnlyReached(), "b")
+	for _, view := range []string{"a,drained b", "a b,drained"} {
+		s.see(view)
+		testutil.Want(t, "with "+view, s.OnlyReached(), "")
+		s.see("a b")
+		testutil.Want(t, "after "+view, s.OnlyReached(), "b")
+	}
+	s.see("a b c")
+	testutil.Want(t, "with an untested server", s.OnlyReached(), "")
+
+	s = newSampling(t, "a b")
+	s.wantTurns("aaab", "a")
+	testutil.Want(t, "with a private health path", s.OnlyReached(), "")
 }
 
 func TestFailingServersAreRetestedAmongTheOthers(t *testing.T) {

@@ -17,9 +17,12 @@ import (
 // server back since its last one.
 const drainReportAgeMax = 3 * time.Second
 
-// noOtherServer is part of the cause if a drain would empty a list. wire.CauseOf reads it on
-// other hosts, so it must not be reworded.
-const noOtherServer = "has no other working server"
+// These are part of the cause if a drain would empty a list, or leave only servers that the load
+// balancer cannot reach. wire.CauseOf reads them on other hosts, so they must not be reworded.
+const (
+	noOtherServer  = "has no other working server"
+	noOtherReached = "cannot connect to any other server"
+)
 
 const mayOnlyRead = "may only read; run it as root on the agent's host, or give it the role operator"
 
@@ -92,7 +95,7 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 		return fmt.Errorf("%s %s outside this batch; lower -batch, add a server, or pass -min-up=0", file, noOtherServer)
 	case !isDrained && !mayKeep && member != "" && member == l.OnlyReached:
 		// The load balancer hides a firewall by its retries, until this server is drained.
-		return fmt.Errorf("all other servers in %s fail -check from that host; fix what serf doctor shows there", file)
+		return fmt.Errorf("the serf render of %s %s, possibly because of a firewall", file, noOtherReached)
 	case !isDrained:
 		return nil
 	}

@@ -59,7 +59,7 @@ func TestDrainIsConfirmedOrItsCauseNamed(t *testing.T) {
 		// Before the drain, only what would prevent it counts.
 		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web3", false, false), "")
 		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web2", false, false), "no other working server")
-		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web4", false, false), "all other servers")
+		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web4", false, false), "cannot connect to any other server")
 		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web4", false, true), "")
 	})
 }
