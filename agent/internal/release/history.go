@@ -60,4 +60,5 @@ func (s *State) Remember(entries []Wanted) {
 	history := s.HistoryWith(entries)
 	s.Earlier = Earlier{}
 	copy(s.Earlier[:], history[min(1, len(history)):])
+	s.confirmBuild()
 }
