@@ -14,17 +14,14 @@ import (
 
 	"serf/agent/file"
 	"serf/agent/internal/release"
+	"serf/agent/internal/releasefile"
 	"serf/agent/journal"
 	"serf/agent/run/internal/runmember"
 	"serf/agent/run/internal/wire"
 )
 
-const (
-	// releaseFileFormat is the number of the format that this version reads and writes.
-	releaseFileFormat = 1
-	// releaseFileBytesMax leaves room for more services than the tags of a member can announce.
-	releaseFileBytesMax = 4 << 20
-)
+// releaseFileFormat is the number of the format that this version reads and writes.
+const releaseFileFormat = 1
 
 // storedReleases is the content of release_file.
 type storedReleases struct {
@@ -46,6 +43,8 @@ type storedService struct {
 	LeaseDrain int64          `json:"lease_drain,omitempty"` // milliseconds
 	CutOff     int            `json:"cut_off,omitempty"`
 	Earlier    []storedWanted `json:"earlier,omitzero"` // nil if the earlier versions are not known
+
+	Uncommitted []string `json:"uncommitted,omitempty"`
 
 	// WasDown is only read. It ends the lease.
 	WasDown bool `json:"was_down,omitempty"`
@@ -77,8 +76,13 @@ func openReleaseFile(path, node string, log *journal.Journal) *releaseFile {
 	if path == "" {
 		return f
 	}
+	if err := f.checkOurs(); err != nil {
+		f.damage.Store(new("cannot use release_file " + err.Error()))
+		log.Printf(journal.Err, runmember.Component, "Releases will fail on this server, which cannot use release_file %v", err)
+		return f
+	}
 	var owner string
-	content, err := file.Read(path, releaseFileBytesMax)
+	content, err := file.Read(path, releasefile.BytesMax)
 	if err == nil {
 		owner, f.loaded, err = decodeReleaseFile(content)
 	}
@@ -97,6 +101,19 @@ func openReleaseFile(path, node string, log *journal.Journal) *releaseFile {
 	return f
 }
 
+// checkOurs returns an error if the file must not be replaced, because it may belong to another
+// program. It is called before each write, so that deleting the file needs no restart.
+func (f *releaseFile) checkOurs() error {
+	switch err := releasefile.Check(f.path); {
+	case err == nil:
+		return nil
+	case errors.Is(err, releasefile.ErrForeign):
+		return fmt.Errorf("%q: %w", f.path, err)
+	default:
+		return fmt.Errorf("%q: %w; let the agent read the file, or delete it if it is a release file", f.path, err)
+	}
+}
+
 // store replaces the file. It returns an error for the operator, or "".
 func (f *releaseFile) store(service string, state release.State) string {
 	if f.path == "" {
@@ -105,7 +122,11 @@ func (f *releaseFile) store(service string, state release.State) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.states[service] = state
-	if err := file.Replace(f.path, encodeReleaseFile(f.node, f.states)); err != nil {
+	err := f.checkOurs()
+	if err == nil {
+		err = file.Replace(f.path, encodeReleaseFile(f.node, f.states))
+	}
+	if err != nil {
 		return fmt.Sprintf("%s: %v", release.DetailUnwritable, err)
 	}
 	f.damage.Store(nil)
@@ -116,7 +137,10 @@ func (f *releaseFile) store(service string, state release.State) string {
 func (f *releaseFile) checkWritable() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	content, err := file.Read(f.path, releaseFileBytesMax)
+	if err := f.checkOurs(); err != nil {
+		return err
+	}
+	content, err := file.Read(f.path, releasefile.BytesMax)
 	if err == nil {
 		// Only a write shows that the disk has room.
 		return file.Replace(f.path, content)
@@ -125,7 +149,7 @@ func (f *releaseFile) checkWritable() error {
 		return err
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		return file.CheckReplace(f.path) // a file that cannot be read may still be replaced
+		return file.CheckReplace(f.path) // a file that is too large may still be replaced
 	}
 	if err := file.Replace(f.path, encodeReleaseFile(f.node, f.states)); err != nil {
 		return err
@@ -141,6 +165,7 @@ func encodeReleaseFile(node string, states map[string]release.State) []byte {
 	for service, state := range states {
 		s := storedService{Version: state.Version, Held: state.Held, KeepsTurn: state.KeepsTurn}
 		s.Leased, s.LeaseDrain, s.CutOff = state.Leased, state.LeaseDrain.Milliseconds(), state.CutOff
+		s.Uncommitted = state.Uncommitted.Versions()
 		if !state.LacksHistory {
 			s.Earlier = []storedWanted{}
 		}
@@ -205,6 +230,12 @@ func (s storedService) toState(service string) (release.State, error) {
 			return state, err
 		}
 		state.Record = record.ToRecord(s.Signer)
+	}
+	for i, version := range s.Uncommitted[:min(len(s.Uncommitted), len(state.Uncommitted))] {
+		if err := release.CheckVersion(version); err != nil {
+			return state, err
+		}
+		state.Uncommitted[i] = version
 	}
 	var earlier []release.Wanted
 	for _, w := range s.Earlier {

@@ -1,6 +1,8 @@
 package releasemember
 
 import (
+	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -44,6 +46,7 @@ func TestReleaseFileOfFormat1Opens(t *testing.T) {
 func TestReleaseFileKeepsLeasesAndHistory(t *testing.T) {
 	signed, _ := NewRecord(sshsigtest.NewKey())
 	state := release.State{Record: signed.ToRecord("alice"), Leased: true, LeaseDrain: time.Minute, CutOff: 2}
+	state.Uncommitted = release.Uncommitted{"v3", "v2"}
 	state.Earlier[0] = release.Wanted{Version: "v0", Signer: "bob", Millis: state.Record.Stamp.Millis - 1, Released: 7}
 	_, states, err := decodeReleaseFile(encodeReleaseFile("web1", map[string]release.State{"http": state}))
 	testutil.Require(t, err)
@@ -68,6 +71,27 @@ func TestDamagedReleaseFileIsReportedAndIgnored(t *testing.T) {
 			t.Errorf("%q: got %v and the log %v, want %q", content, f.states, lines, problem)
 		}
 	}
+}
+
+func TestForeignFileIsLeftAloneUntilItIsDeleted(t *testing.T) {
+	const content, remedy = `{"password": "secret"}`, "correct release_file, or delete the file"
+	path, log := filepath.Join(t.TempDir(), "app.json"), journal.New(journal.Options{})
+	early := openReleaseFile(path, "web1", nil)
+	testutil.WriteFile(t, path, content)
+	f := openReleaseFile(path, "web1", log)
+	for what, text := range map[string]string{
+		"the log": log.Tail()[0].Body(), "doctor": *f.damage.Load(), "a dry run": fmt.Sprint(f.checkWritable()),
+		"a write": f.store("http", release.State{}), "a write by an earlier agent": early.store("http", release.State{}),
+	} {
+		if !strings.Contains(text, remedy) || !strings.Contains(text, "app.json") {
+			t.Errorf("%s has %q, want the file and %q", what, text, remedy)
+		}
+	}
+	got, err := os.ReadFile(path)
+	testutil.Require(t, err)
+	testutil.WantEqual(t, "the content", string(got), content)
+	testutil.Require(t, os.Remove(path))
+	testutil.WantEqual(t, "the error without the file", f.store("http", release.State{}), "")
 }
 
 func FuzzReleaseFile(f *testing.F) {

@@ -9,7 +9,6 @@ import (
 
 	"serf/agent/internal/release"
 	"serf/agent/internal/runlink"
-	"serf/agent/run/internal/releasecmd"
 	"serf/agent/run/internal/releasemember"
 	"serf/agent/run/internal/runtest"
 	"serf/agent/run/internal/wire"
@@ -64,8 +63,19 @@ func TestServerWithoutAFileIsListedAsUnsupported(t *testing.T) {
 		s.Servers[1].Path = ""
 		s.RestartServer(1)
 		s.Pass(2 * time.Second)
-		servers, err := releasecmd.Release{Command: s.Release("").Command}.Servers(s.T.Context())
-		testutil.Require(s.T, err)
+		servers := s.Overview().Servers
 		testutil.WantEqual(s.T, "n1", servers[1], wire.ReleaseStatus{Member: "n1", Service: "http", State: "unsupported", Error: releasemember.DetailNoReleaseFile})
+	})
+}
+
+// The command of the previous version of serf reads these fields. See release.Status.
+func TestStatusHasTheFieldsForThePreviousCommand(t *testing.T) {
+	runtest.InReleaseSite(t, 1, func(s *runtest.ReleaseSite) {
+		reply := s.Send("n0", wire.NewQuestion("http", release.Question{Server: "n0", PassAgeMax: release.Freshness}))
+		got, err := wire.Decode[struct {
+			Status struct{ HasLeases, CommitsEarly bool }
+		}](wire.Encode(reply))
+		testutil.Require(s.T, err)
+		testutil.WantEqual(s.T, "HasLeases and CommitsEarly", got.Status.HasLeases && got.Status.CommitsEarly, true)
 	})
 }
