@@ -49,12 +49,6 @@ type RunningRelease struct {
 	IsSilent bool
 }
 
-// Servers returns the Servers of Overview.
-func (r Release) Servers(ctx context.Context) ([]wire.ReleaseStatus, error) {
-	overview, err := r.Overview(ctx)
-	return overview.Servers, err
-}
-
 // Overview asks all servers for their status. It uses only Service, Relay and List. If ctx ends
 // while it waits for replies, it returns what it has together with the error.
 func (r Release) Overview(ctx context.Context) (Overview, error) {

@@ -74,9 +74,9 @@ func TestListShowsTheGravestErrorOfEachServer(t *testing.T) {
 			list, err := s.List(ctx)
 			return append([]wire.Member{{Name: "db", Status: "alive"}}, list...), err
 		}
-		servers, err := c.Request().Servers(s.T.Context())
+		overview, err := c.Request().Overview(s.T.Context())
 		testutil.Require(s.T, err)
-		testutil.WantEqual(s.T, "the servers", servers, []wire.ReleaseStatus{
+		testutil.WantEqual(s.T, "the servers", overview.Servers, []wire.ReleaseStatus{
 			{Member: "n0", Service: "http", State: "held", Behind: true, Error: "key", RecordError: "key", FileError: "disk"},
 			{Member: "n1", Service: "http", Error: "disk", FileError: "disk"},
 			{Member: "n2", Service: "http", Error: "script"},

@@ -29,8 +29,7 @@ func TestReleaseIsInstalledCommittedAndListed(t *testing.T) {
 		testutil.WantEqual(s.T, "the calls", c.Observed, []string{"signed alice " + s.Alice.Fingerprint(), "started n0", "started n1", "started n2"})
 		s.Crash(2)
 		s.Pass(time.Minute)
-		servers, err := releasecmd.Release{Command: c.Command}.Servers(s.T.Context())
-		testutil.Require(s.T, err)
+		servers := s.Overview().Servers
 		stamp := servers[0].Stamp
 		testutil.WantEqual(s.T, "the stamp in seconds after the start", (stamp-c.Began.UnixMilli())/1000, 0)
 		testutil.WantEqual(s.T, "the list", servers[1:], []wire.ReleaseStatus{
