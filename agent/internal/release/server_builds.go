@@ -44,6 +44,10 @@ func (s State) wasWanted(version string) bool {
 // confirmBuild notes that the installed build is committed, if it was installed for a commit of its
 // version or after one.
 func (s *State) confirmBuild() {
+	if s.isBehind() && s.Version == s.wanted() {
+		// If a clock was ahead, a canary and the fix that this server missed have equal Millis.
+		return
+	}
 	covers := func(w Wanted) bool { return w.Version == s.Version && w.Millis <= s.Installed.Millis }
 	if slices.ContainsFunc(s.History(), covers) {
 		s.Uncommitted.remove(s.Version)

@@ -67,6 +67,13 @@ func TestScriptLearnsWhetherItMayReuseItsCopy(t *testing.T) {
 			b.run(time.Minute)
 			b.release(4, "v3", ForLease, failure, "")
 		}, []string{KindNew, KindNew, KindNew, KindNew, KindBack}},
+		"missed fix in the millisecond of its canary": {func(b *bench) {
+			b.release(2, "v2", ForCanary, "")
+			fix := recordOf(2)
+			fix.Stamp.Digest[0] = 1
+			b.Learn(b.now, fix)
+			b.playScript("")
+		}, []string{KindNew, KindNew}},
 		"missed fix of a failed version, after a restart": {func(b *bench) {
 			b.release(2, "v2", ForLease, failure, "")
 			*b = *newBench(b.t, b.file)
