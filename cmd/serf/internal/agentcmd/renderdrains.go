@@ -95,7 +95,7 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 		return fmt.Errorf("%s %s outside this batch; lower -batch, add a server, or pass -min-up=0", file, noOtherServer)
 	case !isDrained && !mayKeep && member != "" && member == l.OnlyReached:
 		// The load balancer hides a firewall by its retries, until this server is drained.
-		return fmt.Errorf("the serf render of %s %s, possibly because of a firewall", file, noOtherReached)
+		return fmt.Errorf("the serf render of %s %s, possibly because of a firewall; open their port to that host", file, noOtherReached)
 	case !isDrained:
 		return nil
 	}
