@@ -32,6 +32,8 @@ type Cause struct {
 
 	// LastServer reports that the load balancer works, but its list has no other working server.
 	LastServer bool
+	// OthersUnreached reports that the load balancer works, but cannot connect to any other server.
+	OthersUnreached bool
 	// SilentBalancer is the name of the load balancer if its agent does not reply, or else empty.
 	SilentBalancer string
 	// FailedRevert is the version to which the server has failed to return after a failed install.
@@ -76,6 +78,7 @@ const (
 	detailLeaving    = DetailStatus + "leaving"
 	detailPaused     = ": paused until"
 	detailLastServer = "has no other working server"
+	detailUnreached  = "cannot connect to any other server"
 )
 
 // CauseOf classifies a detail. Members and the relaying agent report their reasons only as text,
@@ -118,6 +121,8 @@ func CauseOf(detail string) FullCause {
 			LastServer:     isAboutBalancer && has(detailLastServer),
 			FailedRevert:   versionAfter(release.DetailRevertFailed),
 			FailedUndo:     versionAfter(release.DetailUndoFailed),
+
+			OthersUnreached: isAboutBalancer && has(detailUnreached),
 		},
 		RejectsKey:     isAboutKey && denial != DetailNoSigners,
 		IsLasting:      detail == release.WaitsForLasting,

@@ -33,6 +33,9 @@ func TestDetailsHaveTheirCauses(t *testing.T) {
 		"the load balancer lb1 does not confirm the drain: web.conf has no other working server outside this batch": {
 			Balancer: true, LastServer: true,
 		},
+		"the load balancer lb1 does not confirm the drain: the serf render of web.conf cannot connect to any other server, possibly because of a firewall": {
+			Balancer: true, OthersUnreached: true,
+		},
 		"the load balancer lb 2 does not confirm the drain: its agent does not reply (member is failed); start it, or prune the member if it is gone for good": {
 			Balancer: true, SilentBalancer: "lb 2",
 		},

@@ -19,6 +19,7 @@ func TestHintRepairsOnlyABrokenBalancer(t *testing.T) {
 		{2, []run.Cause{lastServer, lastServer}, "lower -batch"},
 		{1, []run.Cause{lastServer}, "add a server"},
 		{2, []run.Cause{lastServer, exited}, "repair that load balancer"},
+		{1, []run.Cause{{Balancer: true, OthersUnreached: true}}, "let that load balancer connect"},
 	} {
 		r := Release{Service: "http", Batch: c.batch}
 		for _, cause := range c.causes {
