@@ -93,10 +93,17 @@ type rpcBackend struct {
 }
 
 // Leave keeps the service manager from killing the agent during a long "serf leave". Each of its
-// three steps can take the broadcast timeout.
+// three steps can take the broadcast timeout. It then runs the queued user events before the reply,
+// because the client may start another agent on the same ports as soon as it has the reply.
 func (b rpcBackend) Leave(ctx context.Context) error {
 	b.process.notifier.extendTimeout(3*b.process.config.BroadcastTimeout + stopTimeout)
-	return b.Backend.Leave(ctx)
+	backlog, cancel := context.WithTimeout(ctx, backlogTimeout)
+	defer cancel()
+	err := b.Backend.Leave(ctx)
+	if !errors.Is(err, membership.ErrLeaving) {
+		b.process.handlers.AwaitUserEvents(backlog)
+	}
+	return err
 }
 
 // UpdateTags warns about tags that other members will not see. The request succeeds all the same,

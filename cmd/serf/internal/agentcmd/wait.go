@@ -119,7 +119,11 @@ func (a *agentProcess) onSignal(ctx context.Context, s os.Signal) (exit bool, er
 		a.metrics.print(a.command.Stderr)
 		return false, nil
 	case s == os.Interrupt && !a.config.SkipLeaveOnInterrupt, s == syscall.SIGTERM && a.config.LeaveOnTerminate:
-		return true, a.leave(ctx)
+		// The leave comes first, because load balancers must not keep using a host that shuts down.
+		caught := time.Now()
+		err := a.leave(ctx)
+		a.awaitHandlers(backlogTimeout-time.Since(caught), a.handlers.AwaitUserEvents)
+		return true, err
 	}
 	return true, errStopped
 }
@@ -143,8 +147,6 @@ func (a *agentProcess) onLateSignal(s os.Signal) (forceExit bool) {
 func (a *agentProcess) leave(ctx context.Context) error {
 	a.out.output("Gracefully shutting down agent...")
 	a.notifier.stopping("leaving the cluster", a.config.LeaveTimeout+stopTimeout)
-	// The leave comes first, because load balancers must not keep using a host that shuts down.
-	defer func(end time.Time) { a.awaitHandlers(time.Until(end), a.handlers.AwaitUserEvents) }(time.Now().Add(backlogTimeout))
 	timeout := time.NewTimer(a.config.LeaveTimeout)
 	defer timeout.Stop()
 	ctx, cancel := context.WithTimeout(ctx, a.config.LeaveTimeout)
@@ -170,6 +172,9 @@ func (a *agentProcess) leave(ctx context.Context) error {
 				return errStopped
 			}
 		case <-timeout.C:
+			if done != nil && a.agent.View().State == agent.StateLeft {
+				return nil // the client's leave is complete, and waits for queued events
+			}
 			return fmt.Errorf("Error: the leave took longer than 'leave_timeout' (%v)", a.config.LeaveTimeout)
 		}
 	}
@@ -185,8 +190,8 @@ func (a *agentProcess) startHandlers() {
 	a.handlers = handler.Start(a.agent, a.log, handlers, options)
 }
 
-// backlogTimeout is how long the user events that wait for a handler may delay the exit after a
-// signal. Docker kills after 10 s, and the script in front of them may be waiting for that exit.
+// backlogTimeout is how long after the start of a leave the agent still runs queued user events.
+// Docker kills after 10 s, and the script before them may be waiting for the agent's exit.
 const backlogTimeout = 8 * time.Second
 
 // stopHandlers lets running scripts continue without the agent. With handler_timeout, only the
