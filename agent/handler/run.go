@@ -16,6 +16,10 @@ import (
 // output open.
 const outputWait = 500 * time.Millisecond
 
+// responseWaitMax replaces outputWait for the script of a query. Other events wait meanwhile, so a
+// daemon must not hold up its handler for the whole timeout of a long query.
+const responseWaitMax = 5 * time.Second
+
 // runRequest describes one run of a script.
 type runRequest struct {
 	script string
@@ -56,10 +60,6 @@ func (h *Handlers) runScript(ctx context.Context, r runRequest) runResult {
 	return h.shell.run(ctx, r)
 }
 
-// responseWaitMax limits the wait for the background jobs of a query's script, during which other
-// events wait too.
-const responseWaitMax = 5 * time.Second
-
 // run runs r until it ends. The end of ctx ends the script with all its processes; run then returns
 // only when none of them is left.
 func (s *shell) run(ctx context.Context, r runRequest) runResult {
@@ -96,13 +96,7 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	}
 	input := <-written
 	if !r.respondBy.IsZero() && err == nil {
-		// Background jobs may print the rest of the response. A daemon never closes its output, so
-		// a quarter of the time is kept for sending what there is.
-		select {
-		case <-read:
-		case <-ctx.Done():
-		case <-time.After(min(time.Until(r.respondBy)*3/4, responseWaitMax) - outputWait):
-		}
+		awaitResponse(ctx, read, r.respondBy)
 	}
 	held := p.awaitEnd(read, outputWait)
 	if held {
@@ -113,6 +107,18 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	o := out.finish()
 	o.held, o.err, o.cause, o.input = held, err, cause, input
 	return o
+}
+
+// awaitResponse lets the background jobs of a script print the rest of its response. read is closed
+// at the end of the output. The caller's wait of outputWait counts towards the limit.
+func awaitResponse(ctx context.Context, read <-chan struct{}, deadline time.Time) {
+	// A daemon never closes its output, so a quarter of the time is kept for sending the response.
+	limit := min(time.Until(deadline)/4*3, responseWaitMax)
+	select {
+	case <-read:
+	case <-ctx.Done():
+	case <-time.After(limit - outputWait):
+	}
 }
 
 // ended waits for done, for timeout at most, and reports whether it was closed.
