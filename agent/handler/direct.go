@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"slices"
 	"time"
-	"unicode/utf8"
 
 	"serf/agent/internal/procgroup"
 	"serf/agent/internal/runlink"
@@ -188,16 +187,16 @@ func (d direct) newRequest(handler Handler, s runlink.Script, o *Options) (kind 
 	default:
 		e.LTime, e.From, e.ID = s.Origin.LTime, s.Origin.Name, crc32.ChecksumIEEE([]byte(s.ID))
 		e.Deadline = time.Now().Add(cmp.Or(o.Timeout, directDeadline))
-		return e.Type.String(), d.h.newRequest(script, e, o)
+		r = d.h.newRequest(script, e, o)
+		if !o.JSON {
+			r.stdin = runInput(e)
+		}
+		return e.Type.String(), r
 	}
 	self := d.h.member.Self()
 	env, notes := signedEnvironment(kind, self, s, o.ExtraEnvironment)
 	d.h.logReplaced(kind, notes)
-	r = runRequest{script: script, env: env, stdin: appendText(nil, e), keep: responseBytesMax, split: o.AnswerStdoutOnly}
-	if !utf8.Valid(s.Payload) || slices.Contains(s.Payload, 0) {
-		// A newline would damage binary data. Text needs it, or "while read" would skip the last line.
-		r.stdin = s.Payload
-	}
+	r = runRequest{script: script, env: env, stdin: runInput(e), keep: responseBytesMax, split: o.AnswerStdoutOnly}
 	if o.JSON && kind == signedKind {
 		v := eventJSON{Event: signedKind, Self: toJSON(self)}
 		v.setMessage(s.Name, s.Payload)

@@ -91,6 +91,22 @@ func TestResultsOfDirectRuns(t *testing.T) {
 	}
 }
 
+func TestRunAddsANewlineOnlyToText(t *testing.T) {
+	w := start(t, Options{}, "run:signed=cat", "query:unsigned=cat")
+	for payload, want := range map[string]string{
+		"": "", "a\nb": "a\nb\n", "a\n": "a\n", "\u00e9": "\u00e9\n", "\xfe\x01key": "\xfe\x01key", "a\x00b": "a\x00b",
+	} {
+		for name, signer := range map[string]string{"signed": "alice", "unsigned": ""} {
+			slot := w.ForRuns().Reserve(runlink.Script{Name: name, Signer: signer, Payload: []byte(payload)})
+			slot.Run(t.Context())
+			if got, _ := slot.Output(); string(got) != want {
+				t.Errorf("the %s handler read %q as %q, want %q", name, payload, got, want)
+			}
+			slot.Release()
+		}
+	}
+}
+
 func TestEventsNeverReachSignedHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := start(t, Options{}, "run:a,run:b=signed")

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"serf/eventbus"
 )
@@ -28,6 +29,16 @@ func appendText(b []byte, e eventbus.Event) []byte {
 		b = append(b, '\n')
 	}
 	return b
+}
+
+// runInput returns the standard input of a script that "serf run" starts with the payload of e.
+// Text ends in a newline, because "while read" would otherwise skip its last line. Binary data is
+// unchanged, because a key with an additional byte is another key.
+func runInput(e eventbus.Event) []byte {
+	if !utf8.Valid(e.Payload) || slices.Contains(e.Payload, 0) {
+		return e.Payload
+	}
+	return appendText(nil, e)
 }
 
 func appendMember(b []byte, m *eventbus.Member) []byte {
