@@ -5,11 +5,19 @@ import (
 	"testing"
 )
 
-func TestEmptyTagFilterIsRejectedBeforeConnecting(t *testing.T) {
-	for _, args := range [][]string{{"query", "-tag=role=", "restart"}, {"render", "-tag=role=", "-template=t"}} {
-		stdout, stderr, status := runOn("127.0.0.1:0", false, args...)
-		if status != 1 || !strings.Contains(stdout+stderr, "-tag role has no value") {
-			t.Errorf("%v: got status %d and %q", args, status, stdout+stderr)
+func TestEmptyFilterIsRejectedBeforeConnecting(t *testing.T) {
+	const tag = "-tag role has no value. To select all members, write 'role=.*'; for those without this tag, write 'role=^$'."
+	for line, want := range map[string]string{
+		"query -tag=role= restart":        tag,
+		"run -tag=role= restart":          tag,
+		"render -tag=role= -template=t":   tag,
+		"query -node= restart":            "-node has no value",
+		"query -node=web1 -node= restart": "-node has no value",
+		"query -tag= restart":             "Invalid tag",
+	} {
+		stdout, stderr, status := runOn("127.0.0.1:0", false, strings.Fields(line)...)
+		if status != 1 || !strings.Contains(stdout+stderr, want) {
+			t.Errorf("%s: got status %d and %q", line, status, stdout+stderr)
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/rpc"
-	"serf/cmd/serf/internal/display"
 )
 
 // statuses lists all member statuses.
@@ -62,28 +61,6 @@ func anyTagged(c *cli.Context, client *rpc.Client, tags map[string]string) bool 
 	list, err := client.MembersFiltered(c.Context, nil, "alive", "")
 	selected, invalid := withTags(list, tags, regexp.Compile)
 	return err != nil || invalid != nil || len(selected) > 0
-}
-
-// partialMatchWarning names the members that a query selects although serf members does not list
-// them for the same filters. It returns "" if there are none.
-func partialMatchWarning(c *cli.Context, client *rpc.Client, q rpc.QueryParams) string {
-	const namesMax = 5
-	list, _ := client.MembersFiltered(c.Context, nil, "alive", "") // the query reports errors
-	selected, _ := withTags(list, q.Tags, regexp.Compile)
-	var names []string
-	whole, _ := withTags(selected, q.Tags, rpc.CompileFilter)
-	for _, m := range selected {
-		if len(whole) > 0 && whole[0].Name == m.Name {
-			whole = whole[1:]
-		} else if len(q.Nodes) == 0 || slices.Contains(q.Nodes, m.Name) {
-			names = append(names, printable(m.Name))
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("warning: -tag matches only a part of the value on %s, such as %s; write ^VALUE$ to exclude them",
-		display.Count(len(names), "member"), strings.Join(names[:min(len(names), namesMax)], ", "))
 }
 
 // alternativesHint names a member that serf members lists only because the agent puts ^ and $
