@@ -16,12 +16,9 @@ type (
 	// Signer chooses among SSH keys, and signs with one. See
 	// [serf/agent/run/internal/runcmd.Signer].
 	Signer = runcmd.Signer
-	// Observer learns of the signature, each start and each Result. See
+	// Observer learns of the signature, and of each member's progress, output and Result. See
 	// [serf/agent/run/internal/runcmd.Observer].
 	Observer = runcmd.Observer
-	// Follower is an Observer that also gets progress, output and relapses. See
-	// [serf/agent/run/internal/runcmd.Follower].
-	Follower = runcmd.Follower
 	// Result describes a run on one member. See [serf/agent/run/internal/runcmd.Result].
 	Result = runcmd.Result
 	// Outcome is the result of a run on one member, such as [OK]. See

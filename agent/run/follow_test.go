@@ -41,7 +41,7 @@ func TestUnknownOutcomeHasOutputSoFar(t *testing.T) {
 	}
 }
 
-func TestFollowerGetsEachPieceOfOutputOnce(t *testing.T) {
+func TestObserverGetsEachPieceOfOutputOnce(t *testing.T) {
 	runtest.InSite(t, 1, func(w *runtest.World) {
 		h := w.Hosts[1]
 		h.Duration, h.Written = 3*time.Second, []byte("a")

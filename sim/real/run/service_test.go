@@ -64,3 +64,17 @@ func TestWorkerWithoutAPortHasAHealthGate(t *testing.T) {
 	s.run(2, args("-service=worker -wait-healthy=1s sh", breaks), `unhealthy +n1 .* check worker: .*`)
 	s.run(1, args("-service=ssh -wait-healthy=1s sh"), `unsupported +n1 +no check of ssh for -wait-healthy`)
 }
+
+// Two of four servers are in maintenance, so half of those that work is one server.
+func TestMaintenanceDoesNotEnlargeABatch(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	s.addServer("web1", "-tag=drain_http=disk")
+	s.addServer("web2", "-tag=drain_http=disk")
+	s.addServer("web3")
+	s.addServer("web4")
+	s.Join(s.Agents...)
+	s.AwaitAgreement()
+	// The script fails if it overlaps with that of another server.
+	s.run(0, args("-service=http -batch=50% -drain=1ms sh", "mkdir turn && sleep 1 && rmdir turn"), `4 ok in .*`)
+}

@@ -13,7 +13,8 @@ import (
 )
 
 // drainBarrier keeps a run with batches from draining a member while the previous member is still
-// down. Otherwise a service that needs 20 s to start would soon be down on all servers.
+// down. Otherwise a service that needs 20 s to start would soon be down on all servers. It
+// also waits if no drain follows, because a member that stays down must not be reported as ok.
 type drainBarrier struct {
 	runner *runner
 
@@ -29,8 +30,7 @@ func (b *drainBarrier) isNeeded() bool {
 	return r.Batch > 0 && r.Drain > 0 && r.WaitHealthy == 0
 }
 
-// takeTurn runs the script of a member, and returns its outcome when the next member may be
-// drained.
+// takeTurn runs the script of a member, and returns its outcome when its services are back.
 func (b *drainBarrier) takeTurn(t *target) *wire.Reply {
 	r := b.runner
 	if !b.isNeeded() {
@@ -41,8 +41,7 @@ func (b *drainBarrier) takeTurn(t *target) *wire.Reply {
 		before = b.recentList()[t.name].Tags
 	}
 	result := t.takeTurn()
-	if result.State != wire.OK || r.starting.Err() != nil {
-		// A wait would not improve a failure, and a run that has stopped drains no further member.
+	if result.State != wire.OK {
 		return result
 	}
 	awaited, excused := chooseAwaited(before, t.working)
@@ -78,55 +77,61 @@ func chooseAwaited(listed map[string]string, working []string) (awaited []string
 // await returns the outcome of a member whose script has succeeded with the given result.
 func (b *drainBarrier) await(t *target, result *wire.Reply, awaited []string) *wire.Reply {
 	r := b.runner
-	began, seen := time.Now(), ""
+	began := time.Now()
+	var seen *wire.Reply
 	for backoff := caller.BackoffMin; ; backoff = min(2*backoff, r.caller.BackoffMax) {
 		problem := b.problem(t, awaited)
 		switch {
-		case problem == "":
+		case problem == nil:
 			return result
+		case r.preparing.Err() != nil && seen == nil:
+			result.State, result.Detail = wire.Unknown, wire.DetailEndedBefore+"it was back"
+			return result.Because(wire.Cause{Unconfirmed: true})
 		case r.preparing.Err() != nil:
 			// After Ctrl-C, the service may come back or stay down. The interruption may itself
 			// have caused the latest problem, so the previous problem is reported.
-			result.State, result.Detail = wire.Unknown, wire.DetailEndedBefore+"it was back: "+cmp.Or(seen, problem)
+			result.State, result.Detail = wire.Unknown, wire.DetailEndedBefore+"it was back: "+seen.Detail
+			result.Cause = seen.Cause
+			result.Cause.Unconfirmed = true
 			return result
 		case time.Since(began) >= wire.ReturnTimeout:
-			result.State, result.Detail = wire.Unhealthy, "not back after "+runlink.FormatDuration(wire.ReturnTimeout)+": "+problem
-			return result
+			result.State, result.Detail = wire.Unhealthy, "not back after "+runlink.FormatDuration(wire.ReturnTimeout)+": "+problem.Detail
+			return result.Because(problem.Cause.Cause)
 		case time.Since(began) >= gossipDelay:
 			// A shorter wait is normal while gossip spreads, and is not worth a line of output.
-			r.noteProgress(t, "waiting for its services: "+problem)
+			r.noteProgress(t, "waiting for its services: "+problem.Detail)
 		}
 		seen = problem
 		wire.Pause(r.preparing, backoff, nil)
 	}
 }
 
-// problem returns why a member is not back, or "". After a short drain, only the member may know
+// problem returns why a member is not back, or nil. After a short drain, only the member may know
 // that it is down. The list then shows when other members see it again.
-func (b *drainBarrier) problem(t *target, awaited []string) string {
+func (b *drainBarrier) problem(t *target, awaited []string) *wire.Reply {
 	r := b.runner
 	q := t.newRequest(wire.StepHealth)
 	q.Challenge, q.Awaited = t.start.Challenge, awaited
 	switch answer := r.caller.Call(r.preparing, q, caller.AttemptTimeout, r.caller.Others); {
 	case answer.Reply == nil:
-		return cmp.Or(answer.Last.Error, "no contact")
+		return &wire.Reply{Detail: cmp.Or(answer.Last.Error, "no contact"), Cause: answer.Last.Cause}
 	case answer.IsRefusal():
 		// Another agent may have taken the address. Its reply says nothing about the services.
-		return cmp.Or(answer.Detail, "unexpected reply")
+		return &wire.Reply{Detail: cmp.Or(answer.Detail, "unexpected reply"), Cause: answer.Cause}
 	case answer.Down != "":
-		return answer.Down
+		return wire.Refusal(wire.Unhealthy, "%s", answer.Down).Because(wire.Cause{CheckPaused: answer.Cause.CheckPaused})
 	}
 	if r.List == nil {
-		return ""
+		return nil
 	}
 	m := b.recentList()[t.name]
 	if m.Status != "alive" {
-		return describeStatus(m.Status)
+		return wire.Absent(wire.Unhealthy, m.Status)
 	}
 	if service := wire.ServiceOut(m.Tags, r.Service, awaited); service != "" {
-		return service + " is down"
+		return wire.Refusal(wire.Unhealthy, "%s is down", service)
 	}
-	return ""
+	return nil
 }
 
 // recentList returns the member list. The members of a batch share it, because it can be long.

@@ -1,6 +1,7 @@
 package runcmd_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -21,10 +22,6 @@ func TestMemberIsAwaitedOnlyAfterADrainInBatches(t *testing.T) {
 		"wait-healthy": {func(c *stub) { c.WaitHealthy = time.Minute }, "n1 ok, n2 ok"},
 		"no batches":   {func(c *stub) { c.Batch = 0 }, "n1 ok, n2 ok"},
 		"failure":      {func(c *stub) { c.plan["n1 wait"] = []answer{is(wire.Failed)} }, "n1 failed, n2 skipped"},
-		"stop": {func(c *stub) {
-			c.plan["n1 wait"] = []answer{is(wire.OK).after(2 * time.Millisecond)}
-			time.AfterFunc(time.Millisecond, c.stop)
-		}, "n1 ok, n2 skipped"},
 	} {
 		withStub(t, 2, plan{"health": {stillDown}}, func(c *stub) {
 			c.Batch, c.Drain = 1, time.Second
@@ -153,5 +150,20 @@ func TestLastBatchIsAwaited(t *testing.T) {
 	runtest.InSite(t, 1, func(w *runtest.World) {
 		w.Hosts[1].Service.Install("v0/0s") // so that it stays down after its drain
 		w.DrainOnly("v1/0s").Want("n1 unhealthy: not back after 1m: check http: status 404")
+	})
+}
+
+func TestMemberThatIsDownIsNotOKInAStoppedRun(t *testing.T) {
+	slow := plan{"wait": {is(wire.OK).after(time.Second)}, "n2 wait": {is(wire.Failed).after(time.Second / 2)}, "health": {stillDown}}
+	withStub(t, 2, maps.Clone(slow), func(c *stub) {
+		c.Batch, c.Drain = 2, time.Second
+		testutil.Require(t, c.Run(c.ctx))
+		testutil.Want(t, "after another member has failed", c.Results["n1"].Outcome, wire.Unhealthy)
+	})
+	withStub(t, 1, maps.Clone(slow), func(c *stub) {
+		c.Batch, c.Drain = 1, time.Second
+		time.AfterFunc(time.Second/2, c.stop)
+		testutil.Require(t, c.Run(c.ctx))
+		testutil.Want(t, "after Ctrl-C", c.Results["n1"].Outcome, wire.Unknown)
 	})
 }

@@ -20,7 +20,7 @@ import (
 type Command struct {
 	Name    string
 	Payload []byte
-	// IsPrivate makes the members log only the size of Payload. Older members log its beginning.
+	// IsPrivate makes the members log only the size of Payload.
 	IsPrivate bool
 	// Members has the status of each selected member by its name.
 	Members map[string]string
@@ -56,7 +56,7 @@ type Command struct {
 	Relay func(ctx context.Context, member string, request []byte) ([]byte, error)
 	// List returns the member list of the agent. Errors end the run. With it and WaitHealthy,
 	// members with a service that is down go first, and no script starts after a member that was ok
-	// has failed or gone down. Only a Follower learns of that member.
+	// has failed or gone down.
 	List func(ctx context.Context) ([]wire.Member, error)
 
 	Signer   Signer
@@ -82,11 +82,6 @@ type Observer interface {
 	Started(member string)
 	// Finished is called once for each member.
 	Finished(Result)
-}
-
-// Follower is an Observer that also learns what happens before and after the outcome of a member.
-type Follower interface {
-	Observer
 	// Progress is called when a member begins to wait for something else, such as "draining". The
 	// text is empty while its script runs.
 	Progress(member, text string)

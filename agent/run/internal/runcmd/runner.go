@@ -259,23 +259,14 @@ func (r *runner) noteSigner(name string) {
 	}
 }
 
-// tell calls f if the observer is a Follower.
-func (r *runner) tell(f func(Follower)) {
-	if follower, ok := r.Observer.(Follower); ok {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		f(follower)
-	}
-}
-
 // noteProgress reports what a member waits for, if that has changed.
 func (r *runner) noteProgress(t *target, text string) {
-	r.tell(func(f Follower) {
-		if text != t.progress {
-			t.progress = text
-			f.Progress(t.name, text)
-		}
-	})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if text != t.progress {
+		t.progress = text
+		r.Observer.Progress(t.name, text)
+	}
 }
 
 func (r *runner) finishIfRefused(t *target, answer *wire.Reply) {
@@ -301,7 +292,7 @@ func (r *runner) finish(t *target, last *wire.Reply) {
 		result = t.describeScript(last)
 	}
 	result.Run, result.Member, result.Outcome, result.Detail = hex.EncodeToString(r.manifest.ID), t.name, last.State, last.Detail
-	result.KeyRejected, result.Cause = last.RejectsKey(), wire.CauseOf(last.Detail).Cause
+	result.KeyRejected, result.Cause = last.RejectsKey(), last.Cause.Cause
 	if last.State == wire.OK {
 		r.watch.add(t, result)
 	}

@@ -47,7 +47,7 @@ type target struct {
 
 	// Guarded by runner.mu.
 	finished bool
-	progress string // the last text for Follower.Progress
+	progress string // the last text for Observer.Progress
 }
 
 func (t *target) newRequest(s wire.Step) *wire.Request {
@@ -76,9 +76,9 @@ func (t *target) prepare(ctx context.Context, q *wire.Request, limit caller.Sema
 		// The run has ended, as after Ctrl-C. The member may well be reachable.
 		return &wire.Reply{State: wire.Skipped}
 	case r.Reply == nil && r.Last.Closed && !r.Last.Gone:
-		return wire.Refusal(wire.Unsupported, wire.DetailNoReply)
+		return wire.Refusal(wire.Unsupported, wire.DetailNoReply).Because(wire.Cause{NoReply: true})
 	case r.Reply == nil:
-		return wire.Refusal(wire.Unreachable, "%s", r.Last.Error)
+		return r.Last.AsReply(wire.Unreachable)
 	case r.State != wire.StatePrepared && !r.IsRefusal():
 		return wire.Refusal(wire.Unsupported, "unexpected reply")
 	}
@@ -93,8 +93,8 @@ func (t *target) prepare(ctx context.Context, q *wire.Request, limit caller.Sema
 // survey asks whether the member would run the handler, and which keys it allows.
 func (t *target) survey() *wire.Reply {
 	r := t.runner
-	if detail := wire.GoneDetail(r.Members[t.name]); detail != "" {
-		return wire.Refusal(wire.Unreachable, "%s", detail)
+	if status := r.Members[t.name]; wire.GoneDetail(status) != "" {
+		return wire.Absent(wire.Unreachable, status)
 	}
 	q := t.newPrepare()
 	answer := whileBusy(r.preparing, func(last bool) *wire.Reply {
@@ -164,9 +164,9 @@ func (t *target) takeTurn() *wire.Reply {
 	case t.uncertain && r.State == wire.Unreachable:
 		// A start without a reply may have run the script, for example before the agent restarted.
 		// A refusal would tell the user that repeating the run is safe.
-		return &wire.Reply{State: wire.Unknown, Detail: r.Detail}
+		return &wire.Reply{State: wire.Unknown, Detail: r.Detail, Cause: r.Cause}
 	case t.uncertain && r.IsRefusal():
-		return &wire.Reply{State: wire.Unknown, Detail: "no reply to the start, and then: " + r.Detail}
+		return wire.Refusal(wire.Unknown, "no reply to the start, and then: %s", r.Detail).Because(r.Cause.Cause)
 	case t.start == nil || r.IsRefusal():
 		return r
 	}
@@ -196,7 +196,7 @@ func (t *target) tryStart(last bool) *wire.Reply {
 	answer := r.caller.Call(r.following, t.start, timeout, nil)
 	t.uncertain = t.uncertain || answer.Repeated
 	if answer.Reply == nil {
-		return warnOfStart(t.withoutReply(timeout, answer.Last), r.Drain > 0 && !wire.CauseOf(answer.Last.Error).TargetLeft)
+		return warnOfStart(t.withoutReply(timeout, answer.Last), r.Drain > 0 && !answer.Last.Cause.TargetLeft)
 	}
 	return answer.Reply
 }
@@ -272,9 +272,9 @@ func (t *target) follow(last *wire.Reply) *wire.Reply {
 		}
 		next = time.Now().Add(min(backoff, q.Hold))
 		answer := t.poll(q, timeout, isDraining)
-		if answer.Reply == nil && isDraining && wire.CauseOf(answer.Last.Error).TargetLeft {
+		if answer.Reply == nil && isDraining && answer.Last.Cause.TargetLeft {
 			// The script may just have started.
-			return &wire.Reply{State: wire.Unknown, Detail: release.DetailLeft}
+			return answer.Last.AsReply(wire.Unknown)
 		}
 		last = answer.Reply
 		if last == nil {
@@ -336,7 +336,9 @@ func warnOfStart(r *wire.Reply, mayBeDraining bool) *wire.Reply {
 func (t *target) takeOutput(r *wire.Reply) bool {
 	omitted, output := t.output.Add(r.Output, r.Omitted)
 	if len(output) > 0 {
-		t.runner.tell(func(f Follower) { f.Output(t.name, omitted, output) })
+		t.runner.mu.Lock()
+		defer t.runner.mu.Unlock()
+		t.runner.Observer.Output(t.name, omitted, output)
 	}
 	return len(output) > 0
 }
@@ -346,7 +348,7 @@ func (t *target) describeScript(last *wire.Reply) Result {
 	return Result{Signer: t.signer, ExitStatus: last.ExitStatus, Duration: last.Elapsed, Output: t.output.End, Omitted: t.output.Omitted()}
 }
 
-// describeProgress returns the text for Follower.Progress.
+// describeProgress returns the text for Observer.Progress.
 func describeProgress(r *wire.Reply) string {
 	switch r.State {
 	case wire.StateDraining:
@@ -378,7 +380,7 @@ func (t *target) withoutReply(timeout time.Duration, last wire.Relayed) *wire.Re
 		return &wire.Reply{State: wire.Unknown, Detail: "lost the connection to the agent"}
 	case t.runner.following.Err() != nil:
 		return &wire.Reply{State: wire.Unknown, Detail: "the command was interrupted"}
-	case last.IsOverloaded():
+	case last.Cause.Overloaded:
 		return &wire.Reply{State: wire.Unknown, Detail: last.Error}
 	}
 	return &wire.Reply{State: wire.Unknown, Detail: "no contact for " + runlink.FormatDuration(timeout.Round(time.Second))}

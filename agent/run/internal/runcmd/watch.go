@@ -149,14 +149,9 @@ func (w *watch) examine(ctx context.Context, m okMember, listed wire.Member) *wi
 	case ctx.Err() != nil:
 		return nil
 	case listed.Status != "alive":
-		return wire.Refusal(wire.Unhealthy, "%s", describeStatus(listed.Status))
+		return wire.Absent(wire.Unhealthy, listed.Status)
 	}
 	return w.ask(ctx, m)
-}
-
-// describeStatus describes a member that is not alive. status is empty if it is not in the list.
-func describeStatus(status string) string {
-	return cmp.Or(wire.GoneDetail(status), wire.DetailStatus+cmp.Or(status, "not known"))
 }
 
 // ask asks m for the state of its checks. It waits while a check is about to go down, or has no
@@ -177,16 +172,17 @@ func (w *watch) ask(ctx context.Context, m okMember) *wire.Reply {
 		case ctx.Err() != nil:
 			return ifInterrupted
 		case answer.Reply == nil && answer.Last.Gone:
-			return wire.Refusal(wire.Unhealthy, "%s", answer.Last.Error)
+			return answer.Last.AsReply(wire.Unhealthy)
 		case answer.Reply == nil:
 			return m.withoutReply(wire.ContactTimeout, answer.Last)
 		case answer.State == wire.OK || answer.State == wire.Unknown:
 			return answer.Reply
 		case answer.State != wire.StateChecking || waited >= w.decisionTimeout(answer.Reply):
-			return wire.Refusal(wire.Unhealthy, "%s", answer.Detail)
+			return wire.Refusal(wire.Unhealthy, "%s", answer.Detail).Because(answer.Cause.Cause)
 		case !answer.Stale || waited > passAgeMax:
 			// An attempt has failed or seems to hang. Ctrl-C must not leave this member ok.
 			ifInterrupted = wire.Refusal(wire.Unknown, "%sits checks had decided: %s", wire.DetailEndedBefore, answer.Detail)
+			ifInterrupted.Because(wire.Cause{Unconfirmed: true, CheckPaused: answer.Cause.CheckPaused})
 		}
 		wire.Pause(ctx, c.BackoffMax, nil)
 	}
@@ -205,8 +201,7 @@ func (w *watch) decisionTimeout(checking *wire.Reply) time.Duration {
 // relapse reports the state of m. Unless that is ok, it stops the run.
 func (w *watch) relapse(m okMember, state *wire.Reply) {
 	r := w.runner
-	// After an interruption, the member stays in w.healthy, so that Run returns an error. An
-	// observer that is not a Follower would otherwise see a success.
+	// After an interruption, the member stays in w.healthy, so that Run returns an error.
 	if state.State != wire.OK && r.following.Err() == nil {
 		if !r.KeepGoing {
 			r.halt()
@@ -216,6 +211,9 @@ func (w *watch) relapse(m okMember, state *wire.Reply) {
 		r.mu.Unlock()
 	}
 	m.result.Outcome, m.result.Detail = state.State, release.DetailRelapse+state.Detail
-	m.result.Cause = wire.CauseOf(m.result.Detail).Cause
-	r.tell(func(f Follower) { f.Relapsed(m.result) })
+	m.result.Cause = state.Cause.Cause
+	m.result.Cause.BrokeLate = true
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.Observer.Relapsed(m.result)
 }

@@ -18,7 +18,7 @@ import (
 func (s *Server) admit(in *incoming) *wire.Reply {
 	if in.Run.Release != nil {
 		if refused := s.releases.Admit(&in.Request); refused != nil {
-			return refused
+			return withCause(refused)
 		}
 		return s.authorize(in) // a release is always signed
 	}
@@ -46,7 +46,7 @@ func (s *Server) admit(in *incoming) *wire.Reply {
 	case paused >= 0 && service != "" && (in.WaitHealthy > 0 || in.Run.Drain > 0):
 		// A paused check makes no attempts, so the service could never be seen to return. A run
 		// without a service is admitted: the script of a first deploy may set the missing tag.
-		return wire.Refusal(wire.Unsupported, "%s", DescribeCheck(checks[paused]))
+		return checkProblem(wire.Unsupported, checks[paused])
 	case in.Run.Drain > 0 && (len(checks) == 0 || s.services.Load() == nil):
 		return wire.Refusal(wire.Unsupported, "%s for -drain", noChecks)
 	case !in.Run.Selects(s.agent.View().Local.Tags):
@@ -69,7 +69,7 @@ func (s *Server) authorize(in *incoming) *wire.Reply {
 		return s.Verify(&in.Run, in.Signature)
 	case in.Step != wire.StepPrepare, in.Offer && len(in.Keys) == 0:
 		// Only a prepare may be unsigned, so that the command learns which of its keys to use.
-		return wire.Refusal(wire.Denied, wire.DetailNeedsSignature)
+		return wire.KeyRefusal(wire.DetailNeedsSignature)
 	case in.Offer:
 		return s.chooseKeys(in)
 	}
@@ -135,9 +135,9 @@ func (s *Server) chooseKeys(in *incoming) *wire.Reply {
 // refuseKeys returns the refusal of keys that no line allows for the run.
 func refuseKeys(signers *sshsig.Signers, m *wire.Manifest, fingerprints ...string) *wire.Reply {
 	if why := signers.WhyNot(fingerprints, m.Namespace(), time.Now()); why != "" {
-		return wire.Refusal(wire.Denied, "%s: %s", wire.DetailKeyNotAllowed, why)
+		return wire.KeyRefusal(wire.DetailKeyNotAllowed + ": " + why)
 	}
-	return wire.Refusal(wire.Denied, wire.DetailKeyNotAllowed)
+	return wire.KeyRefusal(wire.DetailKeyNotAllowed)
 }
 
 // readSigners returns the current content of the allowed signers file, and logs its problems. It

@@ -32,18 +32,19 @@ func newTrialPeriod(ended time.Time, timeout, duration time.Duration) *trialPeri
 }
 
 // judge returns OK, Unhealthy with the reason, or wire.StateChecking with what it waits for.
-func (p *trialPeriod) judge(statuses []check.Status, now time.Time) (wire.Outcome, string) {
+func (p *trialPeriod) judge(statuses []check.Status, now time.Time) *wire.Reply {
 	problem := p.problem(statuses)
-	if problem != "" {
+	if problem != nil {
 		p.hasLapsed = p.hasLapsed || !p.passing.IsZero()
 		p.passing = time.Time{}
 		switch {
 		case now.Before(p.deadline):
-			return wire.StateChecking, problem
+			problem.State = wire.StateChecking
 		case p.hasLapsed:
-			return wire.Unhealthy, problem + release.DetailHadPassed
+			problem.Detail += release.DetailHadPassed
+			problem.Cause.BrokeLate = true
 		}
-		return wire.Unhealthy, problem
+		return problem
 	}
 	if p.passing.IsZero() {
 		p.passing = now
@@ -52,27 +53,27 @@ func (p *trialPeriod) judge(statuses []check.Status, now time.Time) (wire.Outcom
 		// A hung service has no failure until its attempt times out. Only a pass that began after
 		// the period proves that the service has lasted.
 		if p.duration > 0 && c.PassedAt.Before(p.passing.Add(p.duration)) {
-			return wire.StateChecking, "its checks to keep passing for " + runlink.FormatDuration(p.duration)
+			return wire.Refusal(wire.StateChecking, "its checks to keep passing for %s", runlink.FormatDuration(p.duration))
 		}
 	}
-	return wire.OK, ""
+	return &wire.Reply{State: wire.OK}
 }
 
-// problem describes a check that is not passing. It returns "" if there is none.
-func (p *trialPeriod) problem(statuses []check.Status) (problem string) {
+// problem returns Unhealthy for a check that is not passing, or nil if there is none.
+func (p *trialPeriod) problem(statuses []check.Status) (problem *wire.Reply) {
 	if len(statuses) == 0 {
-		return detailNoChecks
+		return wire.Refusal(wire.Unhealthy, detailNoChecks)
 	}
 	for _, c := range statuses {
 		switch {
 		case c.Reason != "":
-			return DescribeCheck(c)
+			return checkProblem(wire.Unhealthy, c)
 		case !c.Up || !c.PassedAt.After(p.ended):
 			// A pass from before the end of the script has tested the previous release.
-			problem = fmt.Sprintf("check %s: has not passed since the script ended", c.Name)
+			problem = wire.Refusal(wire.Unhealthy, "check %s: has not passed since the script ended", c.Name)
 		case !p.passing.IsZero() && c.FailedAt.After(p.passing):
 			// An attempt has timed out, and the next has passed since the last poll.
-			problem = fmt.Sprintf("check %s: an attempt has failed", c.Name)
+			problem = wire.Refusal(wire.Unhealthy, "check %s: an attempt has failed", c.Name)
 		}
 	}
 	return problem
@@ -89,18 +90,23 @@ func currentHealth(statuses []check.Status, since time.Time) *wire.Reply {
 	for _, c := range statuses {
 		switch {
 		case c.IsDown():
-			return wire.Refusal(wire.Unhealthy, "%s", DescribeCheck(c))
+			return checkProblem(wire.Unhealthy, c)
 		case c.DownAt.After(since):
 			// A release that crashes and is restarted in a loop may be up at this moment.
 			return wire.Refusal(wire.Unhealthy, "check %s: was down for a while", c.Name)
 		case c.Reason != "":
 			// One slow response must not fail a deploy. The next attempts decide.
-			state = wire.Refusal(wire.StateChecking, "%s", DescribeCheck(c))
+			state = checkProblem(wire.StateChecking, c)
 		case c.FailedAt.After(since) && state.State == wire.OK:
 			state.Detail = fmt.Sprintf("check %s: an attempt has failed, but the service has stayed up", c.Name)
 		}
 	}
 	return state
+}
+
+// checkProblem returns a reply with the reason why a check does not pass.
+func checkProblem(o wire.Outcome, c check.Status) *wire.Reply {
+	return wire.Refusal(o, "%s", DescribeCheck(c)).Because(wire.Cause{CheckPaused: c.Paused})
 }
 
 // DescribeCheck returns why a check does not pass. Maintenance is a likely cause, so it is named.
@@ -115,7 +121,7 @@ func DescribeCheck(c check.Status) string {
 // health returns the state of a member whose run was ok.
 func (s *Server) health(in *incoming) *wire.Reply {
 	service := in.Run.Service()
-	state := &wire.Reply{State: wire.Unknown, Detail: wire.DetailRestarted}
+	state := wire.Restarted(wire.Unknown)
 	if s.issuer.isOwn(in.Challenge) {
 		checks := s.ChecksOf(service)
 		state = currentHealth(checks, s.outcomeTime(in))

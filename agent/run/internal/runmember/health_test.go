@@ -42,7 +42,7 @@ func TestServersThatAreDownGoFirst(t *testing.T) {
 
 func TestMemberThatIsNoLongerCheckedIsNotOK(t *testing.T) {
 	for want, statuses := range map[string][]check.Status{
-		"check http: paused":        {{Name: "http", Paused: true, Reason: "paused"}},
+		"check http: paused until later":        {{Name: "http", Paused: true, Reason: "paused until later"}},
 		"check http: no result yet": {{Name: "http", Reason: "no result yet"}},
 		"its checks were removed":   nil,
 	} {
@@ -169,10 +169,10 @@ func TestPausedCheckIsJudgedAfterTheScript(t *testing.T) {
 	runtest.InSite(t, 2, func(w *runtest.World) {
 		h := w.Hosts[2]
 		h.Statuses = func() []check.Status {
-			return append(h.Offered.Statuses(), check.Status{Name: "db", Paused: true, Reason: "paused"})
+			return append(h.Offered.Statuses(), check.Status{Name: "db", Paused: true, Reason: "paused until later"})
 		}
 		// The script might have set the tag.
-		w.Deploy("v1").Want("n1 ok", "n2 unhealthy: check db: paused")
+		w.Deploy("v1").Want("n1 ok", "n2 unhealthy: check db: paused until later")
 		c := w.Deploy("v1")
 		c.Service = "http"
 		c.Want("n1 ok", "n2 ok")

@@ -37,6 +37,13 @@ type Install interface {
 	Cancel()
 }
 
+// withCause returns a copy of a reply of Releases or Install with the cause of its detail.
+func withCause(r *wire.Reply) *wire.Reply {
+	classified := *r
+	classified.Cause = wire.CauseOf(r.Detail)
+	return &classified
+}
+
 // launchInstall starts an admitted install or undo. r has no slot, so no run can stop or replace
 // it. by describes the signer. The caller holds s.mu.
 func (s *Server) launchInstall(r *record, q *incoming, by string) {
@@ -46,7 +53,7 @@ func (s *Server) launchInstall(r *record, q *incoming, by string) {
 	// A command repeats its start until the server has a turn. Only a start with a script is
 	// logged.
 	logStart := sync.OnceFunc(func() {
-		s.logRun(r, "got the %s %s from %v: %s", q.Step, by, q.origin.Addr, quotePayload(q.Payload, false))
+		s.logRun(r, "got the %s %s from %v: %s", q.Step, by, q.origin.Addr, describePayload(&q.Request))
 	})
 	go s.followInstall(r, in, logStart)
 }
@@ -60,7 +67,7 @@ func (s *Server) followInstall(r *record, in Install, logStart func()) {
 		case <-s.agent.Done():
 			return
 		}
-		state := in.State()
+		state := withCause(in.State())
 		hasEnded = !state.InProgress()
 		if state.State != wire.StateDraining && state.State != wire.Skipped {
 			logStart()

@@ -17,7 +17,7 @@ func TestFailingCheckNamesMaintenance(t *testing.T) {
 		if want {
 			statuses[0].Maintenance = drain
 		}
-		_, judged := newTrialPeriod(time.Now(), 0, 0).judge(statuses, time.Now())
+		judged := newTrialPeriod(time.Now(), 0, 0).judge(statuses, time.Now()).Detail
 		for _, detail := range []string{judged, currentHealth(statuses, time.Now()).Detail} {
 			if strings.Contains(detail, "tag drain_http="+drain) != want {
 				t.Errorf("with the drain %q: %s", drain, detail)
@@ -42,8 +42,8 @@ func TestTrialPeriodBeginsAgainAfterFailure(t *testing.T) {
 		{17, 17, 5, wire.OK},
 	} {
 		status := check.Status{Up: true, PassedAt: at(step.passed), FailedAt: at(step.failed)}
-		if got, detail := p.judge([]check.Status{status}, at(step.now)); got != step.want {
-			t.Errorf("%+v: %s: %s", step, got, detail)
+		if got := p.judge([]check.Status{status}, at(step.now)); got.State != step.want {
+			t.Errorf("%+v: %s: %s", step, got.State, got.Detail)
 		}
 	}
 }
@@ -58,8 +58,8 @@ func TestWorstCheckDescribesTheHealth(t *testing.T) {
 	for want, statuses := range map[string][]check.Status{
 		detailNoChecks: nil, "check a: has not passed since the script ended": {{Name: "a", PassedAt: later}},
 	} {
-		if state, detail := newTrialPeriod(since, 0, 0).judge(statuses, later); state != wire.Unhealthy || detail != want {
-			t.Errorf("got %s: %s, want %s", state, detail, want)
+		if got := newTrialPeriod(since, 0, 0).judge(statuses, later); got.State != wire.Unhealthy || got.Detail != want {
+			t.Errorf("got %s: %s, want %s", got.State, got.Detail, want)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (s *Server) start(in *incoming) *wire.Reply {
 		return wire.Refusal(wire.Denied, "the payload was changed")
 	case !s.issuer.isOwn(in.Challenge):
 		// The previous process may have run the script already, and its ledger is lost.
-		return wire.Refusal(wire.Unreachable, wire.DetailRestarted)
+		return wire.Restarted(wire.Unreachable)
 	case !isOwn:
 		return wire.Refusal(wire.Denied, "invalid challenge")
 	}
@@ -137,7 +137,7 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		return false
 	}
 	s.ledger.add(in.key(), r)
-	s.logRun(r, "started %s from %v: %s", by, in.origin.Addr, quotePayload(in.Payload, in.IsPrivate))
+	s.logRun(r, "started %s from %v: %s", by, in.origin.Addr, describePayload(&in.Request))
 	if in.WaitHealthy > 0 {
 		r.otherCauses = new(OtherCauses)
 	}
@@ -164,8 +164,10 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 	return true
 }
 
-func quotePayload(payload []byte, isPrivate bool) string {
-	if isPrivate {
+// describePayload returns the payload of a request for the log.
+func describePayload(q *wire.Request) string {
+	payload := q.Payload
+	if q.IsPrivate {
 		return fmt.Sprintf("%d bytes from a file", len(payload))
 	}
 	if len(payload) > loggedBytesMax {
@@ -204,7 +206,8 @@ func (s *Server) perform(ctx context.Context, r *record, q *wire.Request) *wire.
 	case exit.Failure != "":
 		result.State = wire.Failed
 	case q.WaitHealthy > 0:
-		result.State, result.Detail = s.awaitChecks(ctx, r, elapsed, newTrialPeriod(time.Now(), q.WaitHealthy, q.HealthyFor))
+		verdict := s.awaitChecks(ctx, r, elapsed, newTrialPeriod(time.Now(), q.WaitHealthy, q.HealthyFor))
+		result.State, result.Detail, result.Cause = verdict.State, verdict.Detail, verdict.Cause
 		if result.State != wire.OK {
 			s.logRun(r, "is %s: %s", result.State, result.Detail)
 		}
@@ -269,39 +272,39 @@ func (s *Server) beginScript(ctx context.Context, r *record) bool {
 }
 
 // awaitChecks returns the outcome of a run whose script has succeeded after elapsed.
-func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Duration, p *trialPeriod) (wire.Outcome, string) {
+func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Duration, p *trialPeriod) *wire.Reply {
 	for {
-		if state, detail := s.judgeChecks(r, elapsed, p); state != wire.StateChecking {
-			return state, detail
+		if verdict := s.judgeChecks(r, elapsed, p); verdict.State != wire.StateChecking {
+			return verdict
 		}
 		switch {
 		case wire.Pause(ctx, wire.PollInterval, s.agent.Done()):
 			// The interval has passed, so the loop examines the checks again.
 		case errors.Is(context.Cause(ctx), errReplaced):
-			return wire.Unknown, errReplaced.Error()
+			return wire.Refusal(wire.Unknown, "%v", errReplaced).Because(wire.Cause{Overtaken: true})
 		case ctx.Err() != nil:
-			return wire.Failed, context.Cause(ctx).Error() + " while waiting for checks; the script had succeeded"
+			return wire.Refusal(wire.Failed, "%v while waiting for checks; the script had succeeded", context.Cause(ctx))
 		default:
-			return wire.Unknown, "the agent has exited"
+			return wire.Refusal(wire.Unknown, "the agent has exited")
 		}
 	}
 }
 
 // judgeChecks returns the outcome of r. Or it returns wire.StateChecking, and makes that its state.
-func (s *Server) judgeChecks(r *record, elapsed time.Duration, p *trialPeriod) (wire.Outcome, string) {
+func (s *Server) judgeChecks(r *record, elapsed time.Duration, p *trialPeriod) *wire.Reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	statuses := s.ChecksOf(r.service)
 	doubt := r.otherCauses.Update(statuses)
-	state, detail := p.judge(statuses, time.Now())
+	verdict := p.judge(statuses, time.Now())
 	switch {
 	case doubt != "" && !p.passing.IsZero():
 		// While the checks still fail, the other cause is irrelevant: the run may yet be Unhealthy.
-		return wire.Unknown, doubt
-	case state == wire.StateChecking:
-		r.reply.State, r.reply.Detail, r.reply.Elapsed = state, detail, elapsed
+		return wire.Refusal(wire.Unknown, "%s", doubt).Because(wire.Cause{Overtaken: true})
+	case verdict.State == wire.StateChecking:
+		r.reply.State, r.reply.Detail, r.reply.Cause, r.reply.Elapsed = verdict.State, verdict.Detail, verdict.Cause, elapsed
 	}
-	return state, detail
+	return verdict
 }
 
 // stopScripts ends the runs and scripts of a handler, and returns a channel for the end of each.

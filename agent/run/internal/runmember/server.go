@@ -83,6 +83,12 @@ func (in *incoming) key() wire.Digest {
 
 // Reply handles one request.
 func (s *Server) Reply(ctx context.Context, r runlink.Request) *wire.Reply {
+	reply := s.handle(ctx, r)
+	reply.HasCause = true
+	return reply
+}
+
+func (s *Server) handle(ctx context.Context, r runlink.Request) *wire.Reply {
 	q, err := wire.Decode[wire.Request](r.Body)
 	isQuestion := q.Step == wire.StepStatus || q.Step == wire.StepCommit
 	isTooLong := len(q.Keys) > wire.OfferedMax || len(q.Payload) > wire.PayloadBytesMax
@@ -114,7 +120,7 @@ func (s *Server) Reply(ctx context.Context, r runlink.Request) *wire.Reply {
 	case wire.StepHealth:
 		return s.health(in)
 	case wire.StepStatus, wire.StepCommit:
-		return s.releases.Answer(&q)
+		return withCause(s.releases.Answer(&q))
 	}
 	return wire.Refusal(wire.Unsupported, "the member does not know the step of the request")
 }
@@ -225,7 +231,7 @@ func (s *Server) state(in *incoming) (*wire.Reply, <-chan struct{}) {
 	r := s.ledger.records[in.key()]
 	if r == nil || r.reply == nil {
 		if !s.issuer.isOwn(in.Challenge) {
-			return &wire.Reply{State: wire.Unknown, Detail: wire.DetailRestarted}, nil
+			return wire.Restarted(wire.Unknown), nil
 		}
 		return &wire.Reply{State: wire.Unknown, Detail: "the member no longer has the result"}, nil
 	}

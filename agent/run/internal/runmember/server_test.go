@@ -119,6 +119,40 @@ func TestMalformedRequestsAreUnsupported(t *testing.T) {
 	})
 }
 
+// The command of the previous release sends the versions 1, 2 and 4. After a lower version than 4
+// in the reply, it would no longer ask the member about its checks.
+func TestVersionsOneToFourGetAReplyWithFour(t *testing.T) {
+	for version := 1; version <= 4; version++ {
+		runtest.InWorld(t, 1, func(w *runtest.World) {
+			s := newSession(w, runcmd.Command{Name: "deploy"})
+			s.start.Version = version
+			testutil.Want(w.T, "the version of the reply", s.want(wire.StepPrepare, "prepared").Version, 4)
+			s.send(wire.StepStart)
+			testutil.Want(w.T, "the outcome", s.send(wire.StepWait, hold(time.Hour)).State, wire.OK)
+		})
+	}
+}
+
+func TestRepliesCarryTheirCause(t *testing.T) {
+	runtest.InWorld(t, 1, func(w *runtest.World) {
+		s := newSession(w, runcmd.Command{Name: "deploy"})
+		for name, tt := range map[string]struct {
+			step   wire.Step
+			change func(*wire.Request)
+			want   wire.FullCause
+		}{
+			"no signature":     {wire.StepPrepare, func(q *wire.Request) { q.Signature, q.Offer = nil, true }, wire.FullCause{RejectsKey: true}},
+			"previous process": {wire.StepWait, func(q *wire.Request) { q.Challenge = nil }, wire.FullCause{Cause: wire.Cause{AgentRestarted: true}}},
+			"no releases":      {wire.StepStatus, func(q *wire.Request) { q.Service = "db" }, wire.FullCause{NoReleases: true}},
+			"no problem":       {wire.StepPrepare, func(*wire.Request) {}, wire.FullCause{}},
+		} {
+			r := s.send(tt.step, tt.change)
+			testutil.WantEqual(w.T, name, r.Cause, tt.want)
+			testutil.Want(w.T, name+" has a cause", r.HasCause, true)
+		}
+	})
+}
+
 func TestReplyIsHeldAsLongAsBothSidesAllow(t *testing.T) {
 	runtest.InWorld(t, 1, func(w *runtest.World) {
 		w.Hosts[0].Duration = 18*time.Second + time.Millisecond

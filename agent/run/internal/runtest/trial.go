@@ -24,7 +24,7 @@ func (w *World) WithheldStart() (start *wire.Request) {
 	return start
 }
 
-// Trial is a command with its results. It implements Signer and Follower.
+// Trial is a command with its results. It implements Signer and Observer.
 type Trial struct {
 	runcmd.Command
 	World   *World
@@ -103,13 +103,26 @@ func (c *Trial) Relapsed(r runcmd.Result) {
 	if before := c.Results[r.Member]; before.Outcome != wire.OK || strings.HasPrefix(before.Detail, "was ok") {
 		c.World.T.Errorf("%s has relapsed after %+v", r.Member, before)
 	}
+	c.checkCause(r)
 	c.Results[r.Member] = r
+}
+
+// checkCause checks that a result has the cause that its text has for wire.CauseOf, so that the
+// advice is the same during an upgrade.
+func (c *Trial) checkCause(r runcmd.Result) {
+	want := wire.CauseOf(r.Detail).Cause
+	// The command of a release adds these.
+	want.Reverted, want.MayGoOn, want.Unanswered = r.Cause.Reverted, r.Cause.MayGoOn, r.Cause.Unanswered
+	if r.Cause != want {
+		c.World.T.Errorf("%s: %q has the cause %+v, want %+v", r.Member, r.Detail, r.Cause, want)
+	}
 }
 
 func (c *Trial) Finished(r runcmd.Result) {
 	if _, twice := c.Results[r.Member]; twice {
 		c.World.T.Errorf("%s has two outcomes", r.Member)
 	}
+	c.checkCause(r)
 	c.Results[r.Member], c.FinishedAfter[r.Member] = r, time.Since(c.Began)
 }
 

@@ -7,7 +7,7 @@ import (
 	"serf/sim/testutil"
 )
 
-// Members send these texts. They are typed out so that a rewording fails here.
+// Members of the previous release send only these texts. They are typed out so that a rewording fails here.
 func TestDetailsHaveTheirCauses(t *testing.T) {
 	for detail, want := range map[string]wire.Cause{
 		"check http: status 502":                                       {},
@@ -57,9 +57,41 @@ func TestDetailsThatSteerTheProtocolKeepTheirText(t *testing.T) {
 		"member is not known":       {TargetNotKnown: true},
 		"member has left":           {TargetLeft: true},
 		"member has left undrained": {},
+
+		"no handler for release:http":   {NoReleases: true},
+		"its agent has no release_file": {NoReleases: true},
+		"no handler for deploy":         {},
 	} {
 		got := wire.CauseOf(detail)
 		got.Cause = wire.Cause{}
 		testutil.WantEqual(t, detail, got, want)
 	}
+}
+
+func TestTextIsReadOnlyIfAMessageHasNoCause(t *testing.T) {
+	left := wire.FullCause{Cause: wire.Cause{MemberLeft: true}, TargetLeft: true}
+	const text = "member has left"
+	for name, tt := range map[string]struct {
+		fields map[string]any
+		want   wire.FullCause
+	}{
+		"previous release": {map[string]any{"Detail": text, "Error": text}, left},
+		"only a text":      {map[string]any{"Detail": text, "Error": text, "HasCause": true}, wire.FullCause{}},
+		"other words": {map[string]any{
+			"Detail": "gone", "Error": "gone", "HasCause": true, "Cause": map[string]bool{"MemberLeft": true, "TargetLeft": true},
+		}, left},
+	} {
+		reply, err := wire.DecodeReply(wire.Encode(tt.fields))
+		testutil.Require(t, err)
+		testutil.WantEqual(t, name+", a member", reply.Cause, tt.want)
+		relayed, err := wire.DecodeRelayed(wire.Encode(tt.fields))
+		testutil.Require(t, err)
+		testutil.WantEqual(t, name+", an agent", relayed.Cause, tt.want)
+	}
+}
+
+func TestUnsetCausesAreNotSent(t *testing.T) {
+	got, err := wire.Decode[struct{ Cause map[string]bool }](wire.Encode(wire.Restarted(wire.Unknown)))
+	testutil.Require(t, err)
+	testutil.WantEqual(t, "the cause", got.Cause, map[string]bool{"AgentRestarted": true})
 }

@@ -28,14 +28,13 @@ import (
 	"github.com/ugorji/go/codec"
 
 	"serf/agent/internal/release"
-	"serf/agent/internal/runlink"
 	"serf/swim/msgpack"
 )
 
 const (
 	// Version is that of each request and of the reply to a prepare. Members refuse requests with a
-	// later one, and treat those from VersionMin on alike. Commands of build 0a186d40 send lower
-	// ones, and omit steps if a reply has a lower one.
+	// later one, and treat those from VersionMin on alike. The command of the previous release
+	// sends lower ones, and no longer asks a member about its checks if the reply has a lower one.
 	Version, VersionMin = 4, 1
 	// PayloadBytesMax limits the payload of a run.
 	PayloadBytesMax = 64 << 10
@@ -116,7 +115,7 @@ type Request struct {
 
 	// Start.
 	Payload   []byte
-	IsPrivate bool   `codec:",omitempty"` // the payload must not be logged
+	IsPrivate bool   // the payload must not be logged
 	Proof     []byte // signature of StartMessage; in a cancel, of CancelMessage
 
 	// Wait. With Seen, the member sends output while the script runs, and replies as soon as it has
@@ -158,6 +157,9 @@ type Reply struct {
 	Detail  string
 	Signer  string // first field of the line that allows the key
 
+	Cause    FullCause // of Detail
+	HasCause bool      // set in each reply of a member; see DecodeReply
+
 	// After a prepare, in the state prepared or busy.
 	Challenge      []byte
 	NeedsSignature bool
@@ -195,10 +197,13 @@ type Relayed struct {
 	Error  string
 	Closed bool // the member has closed the stream without a reply
 	Gone   bool // the member has failed, has left or is not known
+
+	Cause    FullCause // of Error
+	HasCause bool      // set in each message of an agent; see DecodeRelayed
 }
 
-// IsOverloaded reports whether the agent has not even sent the request.
-func (r Relayed) IsOverloaded() bool { return r.Error == runlink.ErrOverloaded.Error() }
+// AsReply returns the reason why there is no reply as the detail of an outcome.
+func (r Relayed) AsReply(o Outcome) *Reply { return &Reply{State: o, Detail: r.Error, Cause: r.Cause} }
 
 // wireFormat is MessagePack with different types for strings and bytes.
 var wireFormat = &codec.MsgpackHandle{WriteExt: true}

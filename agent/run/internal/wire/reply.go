@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -33,6 +34,30 @@ func Refusal(o Outcome, format string, args ...any) *Reply {
 	return &Reply{State: o, Detail: fmt.Sprintf(format, args...)}
 }
 
+// Because sets the cause of r, and returns r.
+func (r *Reply) Because(c Cause) *Reply {
+	r.Cause.Cause = c
+	return r
+}
+
+// KeyRefusal returns the denial of a member that allows none of the keys.
+func KeyRefusal(detail string) *Reply {
+	return &Reply{State: Denied, Detail: detail, Cause: FullCause{RejectsKey: true}}
+}
+
+// Restarted returns the reply of a member to a request that was meant for its previous process.
+func Restarted(o Outcome) *Reply {
+	return Refusal(o, DetailRestarted).Because(Cause{AgentRestarted: true})
+}
+
+// Absent returns an outcome for a member that is not alive. status is empty if it is not listed.
+func Absent(o Outcome, status string) *Reply {
+	r := &Reply{State: o, Detail: cmp.Or(GoneDetail(status), DetailStatus+cmp.Or(status, "not known"))}
+	r.Cause.MemberFailed = status == eventbus.StatusFailed.String()
+	r.Cause.MemberLeft = status == eventbus.StatusLeft.String() || status == eventbus.StatusLeaving.String()
+	return r
+}
+
 // IsRefusal reports whether the state is a reason for not starting a script.
 func (r *Reply) IsRefusal() bool {
 	return slices.Contains([]Outcome{Denied, NoHandler, Busy, Unsupported, Unreachable}, r.State)
@@ -55,7 +80,7 @@ func GoneDetail(status string) string {
 }
 
 // RejectsKey reports whether the member has denied the run because it allows none of the keys.
-func (r *Reply) RejectsKey() bool { return r.State == Denied && CauseOf(r.Detail).RejectsKey }
+func (r *Reply) RejectsKey() bool { return r.State == Denied && r.Cause.RejectsKey }
 
 // OutputAfter returns the part of some output that follows its first n bytes, and the number of
 // bytes before that part. end is the end of the output, and omitted the number of bytes before end.

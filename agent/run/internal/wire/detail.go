@@ -1,0 +1,108 @@
+package wire
+
+import (
+	"strings"
+
+	"serf/agent/internal/release"
+	"serf/agent/internal/runlink"
+)
+
+// This file derives causes from texts, because agents of the previous release send only those. The
+// release after this one need not read the text of a message.
+
+// Details, or parts of them, that CauseOf recognizes. The command of the previous release reads
+// them too, so a rewording would confuse it during an upgrade.
+const (
+	DetailNeedsSignature = "needs a signature"
+	DetailKeyNotAllowed  = "key is not allowed"
+	DetailRecordOf       = "record of " // followed by "VERSION: " and another detail
+	DetailTagsDiffer     = "its tags do not match"
+	DetailNotKnown       = "member is not known"
+	DetailRestarted      = "the agent restarted"
+	DetailPassedAfter    = "its checks passed only after "
+	DetailReplaced       = "another run has started after the command had stopped asking"
+	DetailEndedBefore    = "the run ended before "
+	DetailStatus         = "member is " // followed by the status
+	// DetailNoSigners is a denial that no line in the file would remedy.
+	DetailNoSigners = DetailKeyNotAllowed + ": its allowed_signers_file is unusable; see its log"
+	// DetailNoReply describes a member that closes each stream.
+	DetailNoReply = "no reply: HashiCorp Serf or an embedded member"
+	// DetailSilentBalancer begins the cause for a load balancer that a server cannot reach.
+	DetailSilentBalancer = "its agent does not reply"
+
+	detailLeaving    = DetailStatus + "leaving"
+	detailPaused     = ": paused until"
+	detailLastServer = "has no other working server"
+	detailNoHandler  = "no handler for " + ReleasePrefix
+	detailNoFile     = "its agent has no release_file"
+)
+
+// CauseOf classifies a detail. No other function searches one. It also serves for the details of
+// releases, because release.Result has no cause.
+func CauseOf(detail string) FullCause {
+	has := func(part string) bool { return strings.Contains(detail, part) }
+	begins := func(part string) bool { return strings.HasPrefix(detail, part) }
+	ends := func(part string) bool { return strings.HasSuffix(detail, part) }
+	versionAfter := func(part string) string {
+		_, rest, _ := strings.Cut(detail, part)
+		version, _, _ := strings.Cut(rest, ": ") // a version has no spaces
+		return version
+	}
+	var silentBalancer string
+	rest, isAboutBalancer := strings.CutPrefix(detail, release.DetailBalancer)
+	if name, cause, _ := strings.Cut(rest, release.DetailUnconfirmed); isAboutBalancer && strings.HasPrefix(cause, DetailSilentBalancer) {
+		silentBalancer = name
+	}
+	// In a release, the result of the revert follows the failure of the check.
+	hadPassed := ends(release.DetailHadPassed) || has(release.DetailHadPassed+"; ")
+	denial := detail
+	if begins(DetailRecordOf) {
+		// A server in maintenance rejects the key only at the commit, and names the record first.
+		_, denial, _ = strings.Cut(detail, ": ")
+	}
+	isAboutKey := strings.HasPrefix(denial, DetailKeyNotAllowed) || denial == DetailNeedsSignature
+	return FullCause{
+		Cause: Cause{
+			MemberFailed:   ends(release.DetailFailed),
+			MemberLeft:     begins(release.DetailLeft) || ends(release.DetailLeft) || ends(detailLeaving),
+			AgentRestarted: ends(DetailRestarted),
+			CheckPaused:    has(detailPaused),
+			BrokeLate:      begins(release.DetailRelapse) || hadPassed,
+			Overtaken:      begins(DetailPassedAfter) || begins(DetailReplaced),
+			Unconfirmed:    has(DetailEndedBefore),
+			Unwritable:     has(release.DetailUnwritable),
+			NoReply:        ends(DetailNoReply),
+			Balancer:       isAboutBalancer,
+			SilentBalancer: silentBalancer,
+			LastServer:     isAboutBalancer && has(detailLastServer),
+			FailedRevert:   versionAfter(release.DetailRevertFailed),
+			FailedUndo:     versionAfter(release.DetailUndoFailed),
+		},
+		RejectsKey:     isAboutKey && denial != DetailNoSigners,
+		IsLasting:      detail == release.WaitsForLasting,
+		CannotStore:    begins(release.DetailUnwritable),
+		NoReleases:     begins(detailNoHandler) || begins(detailNoFile),
+		Overloaded:     detail == runlink.ErrOverloaded.Error(),
+		TargetLeft:     detail == release.DetailLeft,
+		TargetNotKnown: detail == DetailNotKnown,
+	}
+}
+
+// DecodeReply decodes the reply of a member. A member of the previous release sends no cause, so
+// it is derived from the detail.
+func DecodeReply(b []byte) (Reply, error) {
+	r, err := Decode[Reply](b)
+	if !r.HasCause {
+		r.Cause = CauseOf(r.Detail)
+	}
+	return r, err
+}
+
+// DecodeRelayed is like DecodeReply for the message of the relaying agent.
+func DecodeRelayed(b []byte) (Relayed, error) {
+	r, err := Decode[Relayed](b)
+	if !r.HasCause {
+		r.Cause = CauseOf(r.Error)
+	}
+	return r, err
+}
