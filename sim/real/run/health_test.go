@@ -114,7 +114,7 @@ func TestDrainNeedsASignatureOrTheRightToChangeTags(t *testing.T) {
 	s.Add(process.Ours, flags...)
 	s.Join(s.Agents...)
 	s.AwaitAgreement()
-	s.run(1, args("-all -drain=1ms open"), `denied +n1 +-drain needs a signed handler, or the role operator .*`, `2 denied in .*`)
+	s.run(1, args("-all -drain=1ms open"), `denied +n1 +-drain needs a signed handler, or the role operator`, `2 denied in .*`)
 	s.wantStarts("")
 	s.run(0, args("-all open"), `2 ok in .*`)
 	s.run(0, args("-all -drain=1ms sh"), `2 ok in .*`)

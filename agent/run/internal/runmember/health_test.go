@@ -42,9 +42,9 @@ func TestServersThatAreDownGoFirst(t *testing.T) {
 
 func TestMemberThatIsNoLongerCheckedIsNotOK(t *testing.T) {
 	for want, statuses := range map[string][]check.Status{
-		"check http: paused until later":        {{Name: "http", Paused: true, Reason: "paused until later"}},
-		"check http: no result yet": {{Name: "http", Reason: "no result yet"}},
-		"its checks were removed":   nil,
+		"check http: paused until later": {{Name: "http", Paused: true, Reason: "paused until later"}},
+		"check http: no result yet":      {{Name: "http", Reason: "no result yet"}},
+		"its checks were removed":        nil,
 	} {
 		runtest.InSite(t, 2, func(w *runtest.World) {
 			h, changed := w.Hosts[1], time.Now().Add(20*time.Second)

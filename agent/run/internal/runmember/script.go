@@ -302,7 +302,8 @@ func (s *Server) judgeChecks(r *record, elapsed time.Duration, p *trialPeriod) *
 		// While the checks still fail, the other cause is irrelevant: the run may yet be Unhealthy.
 		return wire.Refusal(wire.Unknown, "%s", doubt).Because(wire.Cause{Overtaken: true})
 	case verdict.State == wire.StateChecking:
-		r.reply.State, r.reply.Detail, r.reply.Cause, r.reply.Elapsed = verdict.State, verdict.Detail, verdict.Cause, elapsed
+		r.reply.State, r.reply.Detail, r.reply.Cause = verdict.State, verdict.Detail, verdict.Cause
+		r.reply.Elapsed = elapsed
 	}
 	return verdict
 }

@@ -7,7 +7,8 @@ import (
 	"serf/sim/testutil"
 )
 
-// Members of the previous release send only these texts. They are typed out so that a rewording fails here.
+// Members of the previous release send only these texts. They are typed out so that a rewording
+// fails here.
 func TestDetailsHaveTheirCauses(t *testing.T) {
 	for detail, want := range map[string]wire.Cause{
 		"check http: status 502":                                       {},
