@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -37,7 +38,7 @@ func Parse(texts []string) ([]Check, error) {
 		c, err := parse(text)
 		switch {
 		case err != nil:
-			errs = append(errs, fmt.Errorf("invalid check %q: %w", text, err))
+			errs = append(errs, fmt.Errorf("invalid check %q: %w", userInfo.ReplaceAllString(text, "://***@"), err))
 		case slices.Contains(checks, c): // a file and a flag may repeat it
 		case slices.ContainsFunc(checks, func(other Check) bool { return other.name == c.name }):
 			errs = append(errs, fmt.Errorf("invalid check %q: the service %q has another check; want one for each", text, c.name))
@@ -47,6 +48,10 @@ func Parse(texts []string) ([]Check, error) {
 	}
 	return checks, errors.Join(errs...)
 }
+
+// userInfo matches the user and password of a URL, even of an invalid one. Errors end up in the
+// log, which more users can read than the configuration.
+var userInfo = regexp.MustCompile(`://.*@`)
 
 func parse(text string) (Check, error) {
 	name, how, _ := strings.Cut(text, "=")

@@ -76,3 +76,11 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestRejectedPasswordIsNotInTheError(t *testing.T) {
+	for _, text := range []string{"http=https://me:secret@shop/", "http=http://me:secret/#@shop/"} {
+		if _, err := Parse([]string{text}); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: got %v", text, err)
+		}
+	}
+}

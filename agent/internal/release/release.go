@@ -134,7 +134,7 @@ type Result struct {
 	// Unanswered reports that the server has no turn, and that other servers have not replied.
 	Unanswered bool
 	// CannotStore reports that the server cannot write its file. It is not on the wire: the driver
-	// of the command derives it from Detail.
+	// of the command takes it from the cause of the reply.
 	CannotStore bool `codec:"-"`
 }
 

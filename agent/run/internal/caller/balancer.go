@@ -24,7 +24,7 @@ func (c *Caller) AskBalancer(ctx context.Context, name, service string, q wire.D
 	case r.Reply == nil && r.Last.Closed && !r.Last.Gone:
 		// HashiCorp Serf closes the stream, and so does an agent that has too many.
 		cause = "it closes the connection, as HashiCorp Serf does; replace its agent, or delete its tag"
-	case r.Reply == nil && wire.CauseOf(r.Last.Error).TargetNotKnown:
+	case r.Reply == nil && r.Last.Cause.TargetNotKnown:
 		cause = silent("member has left or failed")
 	case r.Reply == nil:
 		cause = silent(r.Last.Error)

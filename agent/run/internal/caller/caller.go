@@ -117,7 +117,7 @@ func (c *Caller) Call(ctx context.Context, q *wire.Request, timeout time.Duratio
 		}
 		previous := r.Last
 		r.Reply, r.Last = c.attempt(ctx, q.Member, wire.Encode(q), min(AttemptTimeout, time.Until(deadline)))
-		if r.Reply == nil && previous.IsOverloaded() && !time.Now().Before(deadline) {
+		if r.Reply == nil && previous.Cause.Overloaded && !time.Now().Before(deadline) {
 			// The deadline has cut the last attempt short. Its "timeout" would blame the member,
 			// although the agent was too busy to send the request.
 			r.Last = previous
@@ -134,7 +134,7 @@ func (c *Caller) Call(ctx context.Context, q *wire.Request, timeout time.Duratio
 		if r.Reply != nil || (isQuestion && isFutile) {
 			return r
 		}
-		if q.Seen != nil && q.Seen.State == wire.StateDraining && wire.CauseOf(r.Last.Error).TargetLeft {
+		if q.Seen != nil && q.Seen.State == wire.StateDraining && r.Last.Cause.TargetLeft {
 			// The drain has ended with the agent, so no outcome will follow.
 			return r
 		}
@@ -162,11 +162,11 @@ func (c *Caller) attempt(ctx context.Context, member string, body []byte, timeou
 		}
 		return nil, wire.Relayed{Error: "timeout"}
 	}
-	r, err := wire.Decode[wire.Relayed](b)
+	r, err := wire.DecodeRelayed(b)
 	if r.Error != "" {
 		return nil, r
 	}
-	answer, replyErr := wire.Decode[wire.Reply](r.Reply)
+	answer, replyErr := wire.DecodeReply(r.Reply)
 	if err := cmp.Or(err, replyErr); err != nil {
 		return nil, wire.Relayed{Error: err.Error()}
 	}
@@ -182,7 +182,7 @@ func (c *Caller) Fail(err error) {
 	c.abort()
 }
 
-// AskServer sends a status or a commit. The raw reply is empty unless there is a status.
+// AskServer sends a status or a commit. Without a status, the raw reply has only a cause.
 func (c *Caller) AskServer(ctx context.Context, q *wire.Request) (_ release.Reply, raw wire.Reply) {
 	r := c.Call(ctx, q, wire.QuestionTimeout, c.Others)
 	refused := release.Result{Outcome: release.Unsupported}
@@ -194,9 +194,9 @@ func (c *Caller) AskServer(ctx context.Context, q *wire.Request) (_ release.Repl
 	case r.Status != nil:
 		return release.Reply{Status: r.Status}, *r.Reply
 	case r.IsRefusal():
-		refused = release.Result{Outcome: r.State, Detail: r.Detail}
+		refused, raw.Cause = release.Result{Outcome: r.State, Detail: r.Detail}, r.Cause
 	default:
 		refused.Detail = "unexpected reply"
 	}
-	return release.Reply{Refusal: refused}, wire.Reply{}
+	return release.Reply{Refusal: refused}, raw
 }

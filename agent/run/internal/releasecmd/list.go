@@ -112,7 +112,10 @@ func (r Release) describeServer(ctx context.Context, c *caller.Caller, name stri
 	q.Have = new(release.Stamp)
 	answer, raw := c.AskServer(ctx, q)
 	if answer.Status == nil {
-		return wire.ReleaseStatus{Member: name, Service: r.Service, State: string(answer.Refusal.Outcome), Error: answer.Refusal.Detail}, nil
+		return wire.ReleaseStatus{
+			Member: name, Service: r.Service, State: string(answer.Refusal.Outcome), Error: answer.Refusal.Detail,
+			NoReleases: raw.Cause.NoReleases,
+		}, nil
 	}
 	var record *release.Record
 	if signed, err := wire.DecodeRecord(raw.Record, r.Service); err == nil {

@@ -11,20 +11,20 @@ import (
 
 const progressTurn = "waiting for " + release.WaitsForTurn
 
-// releaseOutput joins the many runs of a release into one for its observer. It implements Follower,
+// releaseOutput joins the many runs of a release into one for its observer. It implements Observer,
 // and is safe for concurrent use.
 type releaseOutput struct {
 	id string // of the run
 
 	mu       sync.Mutex
-	observer runcmd.Follower
+	observer runcmd.Observer
 	onNote   func(line string)        // may be nil
 	progress map[string]string        // the last text of each server without a result
 	details  map[string]runcmd.Result // of the last script of each server
 	outcomes map[string]wire.Outcome  // that were reported
 }
 
-func newReleaseOutput(observer runcmd.Follower, onNote func(string)) *releaseOutput {
+func newReleaseOutput(observer runcmd.Observer, onNote func(string)) *releaseOutput {
 	return &releaseOutput{
 		observer: observer, onNote: onNote,
 		progress: make(map[string]string), details: make(map[string]runcmd.Result), outcomes: make(map[string]wire.Outcome),
@@ -128,7 +128,7 @@ func (o *releaseOutput) report(report release.Report) {
 	cause := wire.CauseOf(r.Detail).Cause
 	cause.Reverted, cause.MayGoOn, cause.Unanswered = report.Reverted, r.Cause.MayGoOn, r.Cause.Unanswered
 	r.Cause = cause
-	r.KeyRejected = (&wire.Reply{State: r.Outcome, Detail: r.Detail}).RejectsKey()
+	r.KeyRejected = r.Outcome == wire.Denied && wire.CauseOf(r.Detail).RejectsKey
 	o.Finished(r)
 }
 

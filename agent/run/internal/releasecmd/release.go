@@ -6,7 +6,6 @@ package releasecmd
 
 import (
 	"context"
-	"errors"
 	"math"
 
 	"serf/agent/internal/release"
@@ -17,8 +16,8 @@ import (
 // Release is one call of "serf release". The caller must refuse a view that is doubtful.
 //
 // Payload is the version. The servers are the members in List that offer Service, so Name, Members,
-// Tags and KeepGoing are ignored. Batch, Drain and WaitHealthy must be positive. Observer must be a
-// Follower. Its Relapsed replaces any earlier result, and can be called repeatedly for one server.
+// Tags and KeepGoing are ignored. Batch, Drain and WaitHealthy must be positive. The Observer's
+// Relapsed replaces any earlier result, and can be called repeatedly for one server.
 type Release struct {
 	runcmd.Command
 	// MinUp is how many other servers must keep serving while one installs.
@@ -78,11 +77,7 @@ func newSummary(s *release.Summary) Summary {
 // or describes an invalid field.
 func (r Release) Run(ctx context.Context) (Summary, error) {
 	notStarted := Summary{ExitStatus: release.ExitNotStarted}
-	follower, isFollower := r.Observer.(runcmd.Follower)
-	if !isFollower {
-		return notStarted, errors.New("the observer of a release must be a Follower")
-	}
-	output := newReleaseOutput(follower, r.Note)
+	output := newReleaseOutput(r.Observer, r.Note)
 	session, err := r.newSession(output)
 	if err != nil {
 		return notStarted, err

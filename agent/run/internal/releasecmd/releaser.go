@@ -312,7 +312,7 @@ func (r *releaser) conclude(ctx context.Context, s release.Start, began time.Tim
 // toInstallResult returns the result in the last reply of a start. Replies are not trusted, so the
 // result can only refine a state that the steps of a run have accepted.
 func toInstallResult(last *wire.Reply) release.Result {
-	result := release.Result{Outcome: last.State, Detail: last.Detail, CannotStore: wire.CauseOf(last.Detail).CannotStore}
+	result := release.Result{Outcome: last.State, Detail: last.Detail, CannotStore: last.Cause.CannotStore}
 	if last.Install == nil {
 		return result
 	}

@@ -74,7 +74,7 @@ func (w *waits) set(server string, kind waitKind, text string) *wait {
 func (w *waits) noteReply(server string, r *wire.Reply) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch cause := wire.CauseOf(r.Detail); {
+	switch cause := r.Cause; {
 	case r.Reverts:
 		w.set(server, waitRevert, r.Detail)
 	case r.State == wire.StateDraining && cause.Balancer:

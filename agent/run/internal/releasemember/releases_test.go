@@ -64,7 +64,7 @@ func TestServerWithoutAFileIsListedAsUnsupported(t *testing.T) {
 		s.RestartServer(1)
 		s.Pass(2 * time.Second)
 		servers := s.Overview().Servers
-		testutil.WantEqual(s.T, "n1", servers[1], wire.ReleaseStatus{Member: "n1", Service: "http", State: "unsupported", Error: releasemember.DetailNoReleaseFile})
+		testutil.WantEqual(s.T, "n1", servers[1], wire.ReleaseStatus{Member: "n1", Service: "http", State: "unsupported", Error: releasemember.DetailNoReleaseFile, NoReleases: true})
 	})
 }
 

@@ -150,6 +150,8 @@ type ReleaseStatus struct {
 	Behind bool
 	// Error is the last error, why the server waits for a turn, or why there is no reply.
 	Error string
+	// NoReleases reports that the server has refused because it has no handler or no release_file.
+	NoReleases bool
 
 	// These describe the server's record. Wanted is empty without one.
 	Wanted, Signer string
