@@ -24,9 +24,7 @@ var contentAttributes = []string{"security.capability", "security.evm", "securit
 // the rights of its mask.
 func inheritAttributes(path, old string) error {
 	if _, err := unix.Getxattr(old, aclAttribute, nil); errors.Is(err, unix.ENODATA) {
-		// A default ACL of the directory would give its users the rights of the group. Only the
-		// file's owner gets here, so an error means that there is no ACL to remove.
-		_ = unix.Removexattr(path, aclAttribute)
+		_ = setACL(path, nil)
 	}
 	size, err := unix.Listxattr(old, nil)
 	if err != nil || size == 0 {
@@ -55,5 +53,26 @@ func inheritAttributes(path, old string) error {
 			return fmt.Errorf("copy ACL to %s: %v: %w", path, err, fs.ErrPermission)
 		}
 	}
+	return nil
+}
+
+// aclOf returns the ACL of a file, or nil.
+func aclOf(path string) []byte {
+	buffer := make([]byte, attributeBytesMax)
+	size, err := unix.Getxattr(path, aclAttribute, buffer)
+	if err != nil {
+		return nil
+	}
+	return slices.Clone(buffer[:size])
+}
+
+// setACL gives a file the result of aclOf. The caller is the file's owner, or root.
+func setACL(path string, acl []byte) error {
+	if acl != nil {
+		return unix.Setxattr(path, aclAttribute, acl, 0)
+	}
+	// A default ACL of the directory would give its users the rights of the group. An error means
+	// that there is no ACL to remove.
+	_ = unix.Removexattr(path, aclAttribute)
 	return nil
 }

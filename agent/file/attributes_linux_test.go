@@ -26,7 +26,7 @@ func TestReplacedFileGainsNoACLFromItsDirectory(t *testing.T) {
 	}
 	testutil.Require(t, err)
 	for path, wantsACL := range map[string]bool{old: false, created: true} {
-		testutil.Require(t, ReplaceWithMode(path, []byte("new"), 0o644))
+		testutil.Require(t, ReplaceShared(path, []byte("new"), nil, 0o644))
 		_, err := unix.Getxattr(path, aclAttribute, nil)
 		testutil.Want(t, path+" has an ACL", err == nil, wantsACL)
 	}
@@ -41,7 +41,14 @@ func TestReplacedFileKeepsItsACLAndAttributes(t *testing.T) {
 	}
 	for name, replace := range map[string]func(string) error{
 		"private": func(path string) error { return Replace(path, []byte("new")) },
-		"public":  func(path string) error { return ReplaceWithMode(path, []byte("new"), 0o644) },
+		"deleted": func(path string) error {
+			last := RightsOf(path)
+			// With a second name, the new file cannot get the number of the old one.
+			testutil.Require(t, os.Rename(path, path+".old"))
+			return errors.Join(ReplaceShared(path, []byte("new"), last, 0o644),
+				unix.Setxattr(path, "user.origin", attributes["user.origin"], 0))
+		},
+		"public": func(path string) error { return ReplaceShared(path, []byte("new"), nil, 0o644) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "file")

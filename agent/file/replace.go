@@ -29,37 +29,24 @@ func Replace(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	return replace(path, path+".tmp", content, privateMode)
-}
-
-// ReplaceWithMode is Replace for a file that other programs read. A new file gets mode, whatever
-// the umask is. The temporary file is hidden, because a program may read all files of a directory.
-func ReplaceWithMode(path string, content []byte, mode fs.FileMode) error {
-	path, err := Target(path)
-	if err != nil {
-		return err
-	}
-	dir, name := filepath.Split(path)
-	return replace(path, dir+"."+name+".tmp", content, mode)
+	return replace(path, path+".tmp", content, func(string) error { return nil })
 }
 
 // privateMode is the mode with which files are created.
 const privateMode = 0o600
 
-// replace replaces path by way of a temporary file whose name begins with stem.
-func replace(path, stem string, content []byte, mode fs.FileMode) error {
+// replace replaces path by way of a temporary file whose name begins with stem. It calls prepare
+// with that file if it cannot inherit the rights of path.
+func replace(path, stem string, content []byte, prepare func(temporary string) error) error {
 	if err := checkNotDevice(path); err != nil {
 		return err
 	}
-	err := os.Remove(stem) // the temporary file of versions before 1.0.0
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = withTemporary(stem, content, func(temporary string) error {
-			if err := imitate(temporary, path, mode); err != nil {
-				return err
-			}
-			return os.Rename(temporary, path)
-		})
-	}
+	err := withTemporary(stem, content, func(temporary string) error {
+		if err := imitate(temporary, path, prepare); err != nil {
+			return err
+		}
+		return os.Rename(temporary, path)
+	})
 	switch {
 	case err == nil:
 		return SyncDir(filepath.Dir(path))
@@ -69,8 +56,8 @@ func replace(path, stem string, content []byte, mode fs.FileMode) error {
 	return err
 }
 
-// imitate prepares a temporary file to replace path. mode is that of a new file.
-func imitate(temporary, path string, mode fs.FileMode) error {
+// imitate gives a temporary file the rights of path, or else calls prepare.
+func imitate(temporary, path string, prepare func(temporary string) error) error {
 	err := inherit(temporary, path)
 	if errors.Is(err, syscall.EINVAL) && writable(path) {
 		return fs.ErrPermission // a container cannot name an owner that it does not map
@@ -78,8 +65,7 @@ func imitate(temporary, path string, mode fs.FileMode) error {
 	isNew := errors.Is(err, fs.ErrNotExist)
 	// If the file cannot be overwritten, a new owner is better than old content.
 	if isNew || (errors.Is(err, fs.ErrPermission) && !writable(path)) {
-		// The mode comes last, or other users could open the new content of a private file.
-		return widen(temporary, mode)
+		return prepare(temporary)
 	}
 	return err
 }
@@ -116,14 +102,6 @@ func createInPlace(path string, content []byte) error {
 		_ = os.Remove(path)
 	}
 	return err
-}
-
-// widen changes the mode of a file that was created with privateMode.
-func widen(path string, mode fs.FileMode) error {
-	if mode == privateMode {
-		return nil
-	}
-	return os.Chmod(path, mode)
 }
 
 // inherit gives a file the owner, the attributes and the mode of the file that it replaces. Without

@@ -8,8 +8,12 @@ import (
 	"syscall"
 )
 
-// InheritOwner does nothing: a new file has the rights of its folder.
+// InheritOwner does nothing: a new file has the rights of its directory.
 func InheritOwner(string, fs.FileInfo) error { return nil }
+
+func ownerOf(fs.FileInfo) (uid, gid int) { return -1, -1 }
+
+func setOwner(string, int, int) error { return nil }
 
 // canCreate returns an error if dir is not a directory. Only an attempt would show whether this
 // process has the right to create files in it.

@@ -12,11 +12,19 @@ import (
 
 // InheritOwner gives a file the owner and the group in info.
 func InheritOwner(path string, info fs.FileInfo) error {
-	if is, ok := info.Sys().(*syscall.Stat_t); ok {
-		return os.Chown(path, int(is.Uid), int(is.Gid))
-	}
-	return nil
+	uid, gid := ownerOf(info)
+	return setOwner(path, uid, gid)
 }
+
+// ownerOf returns the owner and the group in info. They are -1 if they are unknown.
+func ownerOf(info fs.FileInfo) (uid, gid int) {
+	if is, ok := info.Sys().(*syscall.Stat_t); ok {
+		return int(is.Uid), int(is.Gid)
+	}
+	return -1, -1
+}
+
+func setOwner(path string, uid, gid int) error { return os.Chown(path, uid, gid) }
 
 // canCreate returns an error if this process cannot create files in a directory.
 func canCreate(dir string) error { return access(dir+"/.", unix.W_OK|unix.X_OK) }

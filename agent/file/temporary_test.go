@@ -67,8 +67,8 @@ func TestOneOfConcurrentCreationsSucceeds(t *testing.T) {
 func TestOnlyLeftoversOfCrashesAreRemoved(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a[1]")
-	kept := []string{"a[1]", "a[1].tmp-0123456789abcdeg", "a[1].tmp-20270104", "a[1].tmp-ffffffffffffffff", "b.tmp-0123456789abcdef"}
-	for _, name := range append([]string{"a[1].tmp", "a[1].tmp-0123456789abcdef", "a[1].tmp-0000000000000000"}, kept...) {
+	kept := []string{"a[1]", "a[1].tmp", "a[1].tmp-0123456789abcdeg", "a[1].tmp-20270104", "a[1].tmp-ffffffffffffffff", "b.tmp-0123456789abcdef"}
+	for _, name := range append([]string{"a[1].tmp-0123456789abcdef", "a[1].tmp-0000000000000000"}, kept...) {
 		testutil.WriteFile(t, filepath.Join(dir, name), "thr")
 	}
 	inUse, err := os.OpenFile(path+".tmp-ffffffffffffffff", os.O_WRONLY, 0)

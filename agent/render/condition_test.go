@@ -2,8 +2,6 @@ package render
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -50,11 +48,10 @@ func TestAgentLearnsWhetherTheFileIsCurrent(t *testing.T) {
 	s.c.hasAPI.Store(false)
 	awaitReport("")
 
-	obstacle := filepath.Join(s.path(".out.tmp"), "x")
-	testutil.Require(t, os.MkdirAll(obstacle, 0o700))
+	free := s.fillDisk()
 	s.a.isDrained.Store(true)
 	awaitReport("cannot write")
-	testutil.Require(t, os.Remove(obstacle))
+	free()
 	awaitReport("")
 }
 

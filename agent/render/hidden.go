@@ -88,8 +88,8 @@ func explainHidden(err error, out string) error {
 	return err
 }
 
-// lock keeps a second command away from out, also one that reaches it through a symbolic link. Both
-// would use the same temporary file, and one could install what the other has half written.
+// lock keeps a second command away from out, also one that reaches it through a symbolic link. Each
+// would keep replacing the text of the other.
 func lock(out string) (unlock func(), _ error) {
 	var held []*os.File
 	unlock = func() {
@@ -112,7 +112,8 @@ func lock(out string) (unlock func(), _ error) {
 			unlock()
 			return nil, fmt.Errorf("another serf render writes %q; want one process for each file", out)
 		}
-		if base != name {
+		// A file with content is not a lock of this command.
+		if info, err := os.Stat(usual); base != name && err == nil && info.Size() == 0 {
 			_ = os.Remove(usual)
 		}
 	}

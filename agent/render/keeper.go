@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -99,6 +100,7 @@ func (k *keeper) load() {
 	if err := k.state.load(path); err != nil {
 		k.log.printf(levelWarn, "ignoring the stored servers in %s: %v", path, err)
 	}
+	k.output.rights = k.state.Rights
 	out, err := os.Stat(k.options.Out)
 	k.hadFile = err == nil && out.Size() > 0
 }
@@ -258,10 +260,24 @@ func (k *keeper) save(now time.Time) {
 	k.log.set("state", levelErr, wrap(err, "cannot store the known servers"))
 }
 
+// followRights stores the rights of the file, and explains those of a file that was just created.
+func (k *keeper) followRights(wasCreated bool) {
+	rights := k.output.privateRights()
+	if wasCreated && rights != nil && k.page.mayHaveSecret {
+		k.log.printf(levelInfo, "only this user can read %s, because a variable in env may be a secret; "+
+			"if another user needs the file, change its group and mode", k.options.Out)
+	}
+	if !reflect.DeepEqual(rights, k.state.Rights) {
+		k.state.Rights, k.isUnsaved = rights, true
+	}
+}
+
 func (k *keeper) write(now time.Time) {
 	changed := false
 	if k.page != nil {
+		isNew := k.output.rights == nil
 		changed = k.output.update(now, k.page)
+		k.followRights(isNew && changed && !k.hadFile)
 	}
 	k.log.set("text", levelErr, wrap(k.err, "cannot update %s", k.options.Out))
 	k.log.set("file", levelErr, wrap(k.output.err, "cannot write %s", k.options.Out))

@@ -87,8 +87,10 @@ func (o Options) validate() error {
 		if !out.Mode().IsRegular() {
 			return fmt.Errorf("invalid -out %q: want a regular file; omit -out to print the text", o.Out)
 		}
-		if template, err := os.Stat(o.Template); err == nil && os.SameFile(out, template) {
-			return fmt.Errorf("invalid -out %q: want another file than -template", o.Out)
+		for flag, path := range map[string]string{"-template": o.Template, "-pid-file": o.PIDFile} {
+			if input, err := os.Stat(path); err == nil && os.SameFile(out, input) {
+				return fmt.Errorf("invalid -out %q: want another file than %s", o.Out, flag)
+			}
 		}
 	}
 	if err := file.CheckCreate(o.Out); err != nil {

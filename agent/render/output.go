@@ -2,8 +2,8 @@ package render
 
 import (
 	"bytes"
+	"cmp"
 	"io/fs"
-	"os"
 	"time"
 
 	"serf/agent/file"
@@ -23,8 +23,11 @@ type output struct {
 	comparedAt time.Time
 	err        error // of the last attempt, unless the file is current
 
-	seen fs.FileInfo // the file when it last existed; nil if it never has
+	rights *file.Rights // of the file when it last existed; nil if they are not known
 }
+
+// replaceFile is replaced by tests, to simulate a full disk.
+var replaceFile = file.ReplaceShared
 
 // update writes p if that is due, and reports whether the file needs a reload.
 func (o *output) update(now time.Time, p *page) (changed bool) {
@@ -35,11 +38,11 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 	o.wasEdited = o.delivered != nil && !o.contains(o.delivered.text)
 	changed = o.wasEdited // the other program may have written the right text, but not reloaded it
 	o.wasWritten = !o.contains(p.text)
-	o.stat()
+	o.noteRights()
 	if o.wasWritten {
 		o.writtenAt = now
-		o.err = file.ReplaceWithMode(o.path, p.text, o.newMode(p))
-		o.stat()
+		o.err = replaceFile(o.path, p.text, o.rights, newMode(p))
+		o.noteRights()
 		// An error can follow the replacement, when the directory is synced.
 		changed = o.err == nil || o.contains(p.text)
 	}
@@ -52,21 +55,21 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 	return changed
 }
 
-// stat updates o.seen if the file exists.
-func (o *output) stat() {
-	if info, err := os.Stat(o.path); err == nil {
-		o.seen = info
+func (o *output) noteRights() { o.rights = cmp.Or(file.RightsOf(o.path), o.rights) }
+
+// privateRights returns the rights of the file, or nil if they are not known or all users can read
+// it.
+func (o *output) privateRights() *file.Rights {
+	if o.rights == nil || o.rights.IsPublic() {
+		return nil
 	}
+	return o.rights
 }
 
-// newMode returns the mode of a file that cannot inherit one, because it is new, was removed, or has
-// an owner that this user cannot keep. The program that reads it often runs as another user, so
+// newMode returns the mode of a new file. The program that reads it often runs as another user, so
 // only a text that may have a secret starts as private.
-func (o *output) newMode(p *page) fs.FileMode {
-	switch {
-	case o.seen != nil:
-		return o.seen.Mode().Perm()
-	case p.mayHaveSecret:
+func newMode(p *page) fs.FileMode {
+	if p.mayHaveSecret {
 		return 0o600
 	}
 	return 0o644

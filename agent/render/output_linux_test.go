@@ -3,6 +3,7 @@ package render
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -14,17 +15,15 @@ import (
 func TestFailedWritesAreRepeated(t *testing.T) {
 	s := newSite(t)
 	testutil.WriteFile(t, s.options.Out, "old")
-	obstacles := []string{s.path(".out.tmp"), s.path(".out.serf.tmp")}
-	for _, path := range obstacles {
-		testutil.Require(t, os.MkdirAll(filepath.Join(path, "x"), 0o700))
-	}
+	free := s.fillDisk()
+	testutil.Require(t, os.Mkdir(statePath(s.options.Out), 0o700))
 	s.start()
 	s.awaitStatus("cannot write")
 	wantFile(t, s.options.Out, "old")
-	testutil.Require(t, os.Remove(filepath.Join(obstacles[0], "x")))
+	free()
 	s.awaitFile("out", "a b c ")
 	s.awaitStatus("cannot store")
-	testutil.Require(t, os.Remove(filepath.Join(obstacles[1], "x")))
+	testutil.Require(t, os.Remove(statePath(s.options.Out)))
 	s.awaitStatus("(http: 3)")
 }
 
@@ -40,40 +39,70 @@ func TestOnlyNewFilesGetTheDefaultMode(t *testing.T) {
 	}
 }
 
-func TestNewFileWithEnvIsPrivate(t *testing.T) {
-	for template, want := range map[string]os.FileMode{nodes: 0o644, nodes + `{{env "DOMAIN"}}`: 0o644, nodes + `{{if false}}{{env "SECRET"}}{{end}}`: 0o600} {
-		s := newSite(t)
-		testutil.WriteFile(t, s.options.Template, template)
-		stop := s.start()
-		s.awaitFile("out", "a b c ")
-		stop()
-		info, err := os.Stat(s.options.Out)
-		testutil.Require(t, err)
-		testutil.Want(t, template, info.Mode(), want)
+func wantMode(t *testing.T, path string, want os.FileMode) {
+	t.Helper()
+	info, err := os.Stat(path)
+	testutil.Require(t, err)
+	testutil.Want(t, "mode", info.Mode(), want)
+}
+
+func TestNewFileIsPrivateOnlyIfItMayHaveASecret(t *testing.T) {
+	t.Setenv("DOMAIN", "example.com")
+	t.Setenv("DB_PASSWORD", "swordfish")
+	t.Setenv("DB", "postgres://shop:swordfish@db")
+	t.Setenv("SALT", "Zr0mF3n9cX5pQk7v")
+	for action, want := range map[string]os.FileMode{
+		`"text"`: 0o644, `env "DOMAIN"`: 0o644,
+		`env "DB_PASSWORD"`: 0o600, `env "DB"`: 0o600, `env "SALT"`: 0o600, `"DB_PASSWORD" | env`: 0o600,
+		`print (env "DOMAIN") (env "SALT")`: 0o600,
+	} {
+		t.Run(action, func(t *testing.T) {
+			s := newSite(t)
+			// A branch that is taken later must not find a public file.
+			testutil.WriteFile(t, s.options.Template, nodes+"{{if false}}{{"+action+"}}{{end}}")
+			stop := s.start()
+			s.awaitLog("wrote ")
+			stop()
+			wantMode(t, s.options.Out, want)
+			testutil.Want(t, "the log explains it", strings.Contains(s.log.String(), "only this user can read"), want == 0o600)
+		})
 	}
 }
 
-func TestPrivateFileStaysPrivate(t *testing.T) {
-	for name, prepare := range map[string]func(t *testing.T, path string){
-		"removed": func(t *testing.T, path string) { testutil.Require(t, os.Remove(path)) },
-		"other owner": func(t *testing.T, path string) {
-			testutil.NeedFeature(t, "the right to change owners", os.Chown(path, 12, 34))
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			o := &output{path: filepath.Join(t.TempDir(), "out")}
-			write := func(text string) {
-				testutil.Unprivileged(t, func() { o.update(time.Now(), &page{text: []byte(text)}) })
-				wantFile(t, o.path, text)
-			}
-			write("new")
-			testutil.Require(t, os.Chmod(o.path, 0o600))
-			write("private")
-			prepare(t, o.path)
-			write("secret")
-			info, err := os.Stat(o.path)
-			testutil.Require(t, err)
-			testutil.Want(t, "mode", info.Mode(), 0o600)
-		})
-	}
+func TestExistingFileStaysReadableWithASecret(t *testing.T) {
+	t.Setenv("DB_PASSWORD", "swordfish")
+	s := newSite(t)
+	testutil.WriteFile(t, s.options.Template, `{{env "DB_PASSWORD"}}`+nodes)
+	testutil.WriteFile(t, s.options.Out, "old")
+	testutil.Require(t, os.Chmod(s.options.Out, 0o644))
+	s.start()
+	s.awaitFile("out", "swordfisha b c ")
+	wantMode(t, s.options.Out, 0o644)
+	testutil.Require(t, os.Remove(s.options.Out))
+	s.awaitFile("out", "swordfisha b c ")
+	wantMode(t, s.options.Out, 0o644)
+}
+
+func TestDeletedFileIsPrivateAgain(t *testing.T) {
+	s := newSite(t)
+	testutil.WriteFile(t, s.options.Out, "old")
+	testutil.Require(t, os.Chmod(s.options.Out, 0o640))
+	stop := s.start()
+	s.awaitFile("out", "a b c ")
+	testutil.Require(t, os.Remove(s.options.Out))
+	s.awaitFile("out", "a b c ")
+	wantMode(t, s.options.Out, 0o640)
+
+	stop()
+	testutil.Require(t, os.Remove(s.options.Out))
+	s.start()
+	s.awaitFile("out", "a b c ")
+	wantMode(t, s.options.Out, 0o640)
+}
+
+func TestPIDFileIsNotOverwritten(t *testing.T) {
+	s := newSite(t)
+	s.options.Reload, s.options.PIDFile = "true", s.options.Out
+	testutil.WriteFile(t, s.options.Out, "")
+	wantError(t, s.tryStart(), "want another file than -pid-file")
 }

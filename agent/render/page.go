@@ -90,7 +90,7 @@ type page struct {
 	unset    map[string]bool                // the environment variables that it has found unset
 	badTags  map[badTag]bool
 
-	mayHaveSecret bool // the template uses a doubtful variable, if only in a branch that it has not taken yet
+	mayHaveSecret bool // a variable of the template may be one, if only in a branch that was not taken
 }
 
 func newPage(ctx context.Context, input lists) *page {

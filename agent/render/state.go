@@ -29,6 +29,9 @@ type state struct {
 	// InFile has the lists of which the command has written servers to the file. It is nil until
 	// the first write.
 	InFile []string
+	// Rights are those of the file, unless all users can read it. An operator may delete the file
+	// and restart the command, and expects the file to be private again.
+	Rights *file.Rights `json:",omitempty"`
 }
 
 func newState(c checks, tags map[string]string) *state {
@@ -39,7 +42,8 @@ func newState(c checks, tags map[string]string) *state {
 	return s
 }
 
-// load takes the servers from the file, if that exists. After an error, s is unchanged.
+// load takes the servers from the file, if that exists. After an error, s has no servers
+// from the file.
 func (s *state) load(path string) error {
 	content, err := file.Read(path, stateBytesMax)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -56,6 +60,7 @@ func (s *state) decode(content []byte) error {
 	if err := json.Unmarshal(content, &stored); err != nil {
 		return err
 	}
+	s.Rights = stored.Rights // they do not depend on the servers
 	isValid := stored.Hosts.Valid()
 	for _, l := range stored.Services {
 		isValid = isValid && l != nil && l.Valid()

@@ -24,8 +24,8 @@ type survey struct {
 	hasNoBreakSpaces bool
 	// testedVariables has the environment variables that it tests with or, if or with.
 	testedVariables map[string]bool
-	// doubtfulUses counts the uses of env, except those of a named variable that is plainly no secret.
-	doubtfulUses int
+	// possibleSecrets counts the uses of env, except those whose name and value are both harmless.
+	possibleSecrets int
 }
 
 // surveyOf also returns the first unknown field or service.
@@ -64,7 +64,7 @@ func (s *survey) note(n parse.Node) {
 	case *parse.IdentifierNode:
 		s.functions[n.Ident] = true
 		if n.Ident == "env" {
-			s.doubtfulUses++
+			s.possibleSecrets++
 		}
 	case *parse.TextNode:
 		s.hasNoBreakSpaces = s.hasNoBreakSpaces || hasSpacingOf(string(n.Text), noBreakSpace)
@@ -74,7 +74,7 @@ func (s *survey) note(n parse.Node) {
 		s.noteTest(n.Pipe)
 	case *parse.CommandNode:
 		if name, isConstant := variableOf(n); isConstant && addrlist.IsPlainSetting(name, os.Getenv(name)) {
-			s.doubtfulUses--
+			s.possibleSecrets--
 		}
 		if q, isConstant, _ := queryOf(n); isConstant {
 			s.services[q.name] = true

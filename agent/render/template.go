@@ -145,6 +145,6 @@ func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 	if len(p.emptyQueries()) > 0 {
 		p.text = fillUpstreams(p.text, l.source)
 	}
-	p.mayHaveSecret = l.doubtfulUses > 0
+	p.mayHaveSecret = l.possibleSecrets > 0
 	return p, nil
 }

@@ -1,8 +1,6 @@
 package render
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,15 +19,14 @@ func TestLogFollowsTheFileWhileWritesFail(t *testing.T) {
 	s.c.isDrained.Store(true)
 	s.start()
 	s.awaitVerdict(&s.c, "is not listed: drained")
-	obstacle := s.path(".out.tmp")
-	testutil.Require(t, os.MkdirAll(filepath.Join(obstacle, "x"), 0o700))
+	free := s.fillDisk()
 	s.a.isDrained.Store(true)
 	s.c.isDrained.Store(false)
 	s.awaitVerdict(&s.a, "stays listed for now: drained")
 	s.awaitVerdict(&s.c, "would be listed: announced")
 	s.wantLog("is not listed", 1)
 	s.wantLog("is listed", 2)
-	testutil.Require(t, os.Remove(filepath.Join(obstacle, "x")))
+	free()
 	s.awaitVerdict(&s.a, "is not listed: drained")
 	s.awaitVerdict(&s.c, "is listed: announced")
 	wantFile(t, s.options.Out, "b c ")
