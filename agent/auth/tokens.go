@@ -7,8 +7,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -21,7 +21,7 @@ const (
 	entriesMax    = 256      // number of entries; each is compared with every presented token
 	tokenBytesMin = 16       // shorter tokens can be guessed
 	tokenBytesMax = 256
-	// checkInterval is the minimum time between checks whether the file has changed.
+	// checkInterval is how long a token stays valid without a check whether its file has changed.
 	checkInterval = time.Second
 )
 
@@ -34,17 +34,21 @@ type Client struct {
 	Role Role
 }
 
-// Tokens are the tokens of a file, which is read again when it changes. They are safe for
-// concurrent use.
-type Tokens struct {
+// Tokens are the tokens of files, which are read again when they change. A pipe is read only once.
+// Tokens are safe for concurrent use.
+type Tokens struct{ files []*tokenFile }
+
+// tokenFile is one file with tokens.
+type tokenFile struct {
 	path   string
+	parse  func(text string) ([]entry, error) // returns the valid entries, also with an error
 	failed func(error)
 
-	mu      sync.Mutex
-	entries []entry
-	info    os.FileInfo // of the version that was read last; nil if it had an error
-	problem string      // the error that was reported last
-	checked time.Time
+	mu       sync.Mutex
+	follower file.Follower
+	entries  []entry
+	problem  string // the error that was reported last
+	checked  time.Time
 }
 
 type entry struct {
@@ -56,67 +60,104 @@ type entry struct {
 // failed, unless it is nil, is called with the error. Only the tokens of its valid lines then
 // remain: a typing error must not keep a removed token valid.
 func Load(path string, failed func(error)) (*Tokens, error) {
-	t := &Tokens{path: path, failed: failed, checked: time.Now()}
-	t.info, _ = os.Stat(path) // before reading, so that a later change is noticed
-	entries, err := readEntries(path)
-	if err != nil {
+	f := newTokenFile(path, parseEntries, failed)
+	if err := f.read(); err != nil {
 		return nil, err
 	}
-	t.entries = entries
-	return t, nil
+	return &Tokens{files: []*tokenFile{f}}, nil
+}
+
+// WithOperatorFile returns the tokens of t, which may be nil, and the token in the file at path. That
+// file contains only a token, which has the name rpc_auth and the role Operator. token is what the
+// caller has read from it, because a pipe cannot be read again. While the file is empty or cannot be
+// read, it has no valid token, and failed is called as with Load.
+func (t *Tokens) WithOperatorFile(path, token string, failed func(error)) *Tokens {
+	f := newTokenFile(path, parseOperatorToken, failed)
+	if file.IsPipe(path) || f.read() != nil {
+		f.entries, _ = parseOperatorToken(token)
+	}
+	if t == nil {
+		t = new(Tokens)
+	}
+	return &Tokens{files: slices.Concat([]*tokenFile{f}, t.files)}
 }
 
 // Find returns the client that a token belongs to.
 func (t *Tokens) Find(token string) (Client, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.reload(time.Now())
 	hash := sha256.Sum256([]byte(token))
+	// A script may use a token immediately after it has written the file.
+	for _, ageMax := range []time.Duration{checkInterval, 0} {
+		for _, f := range t.files {
+			if client, ok := f.find(hash, ageMax); ok {
+				return client, true
+			}
+		}
+	}
+	return Client{}, false
+}
+
+func newTokenFile(path string, parse func(string) ([]entry, error), failed func(error)) *tokenFile {
+	return &tokenFile{path: path, parse: parse, failed: failed, follower: file.Follow(path), checked: time.Now()}
+}
+
+// find returns the client whose token has hash. It first checks the file, unless it has done so
+// within ageMax.
+func (f *tokenFile) find(hash [sha256.Size]byte, ageMax time.Duration) (Client, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.checked) >= ageMax {
+		f.reload()
+	}
 	found := -1
-	for i := range t.entries { // all of them, so that the time does not depend on the token
-		found = subtle.ConstantTimeSelect(subtle.ConstantTimeCompare(hash[:], t.entries[i].hash[:]), i, found)
+	for i := range f.entries { // all of them, so that the time does not depend on the token
+		found = subtle.ConstantTimeSelect(subtle.ConstantTimeCompare(hash[:], f.entries[i].hash[:]), i, found)
 	}
 	if found < 0 {
 		return Client{}, false
 	}
-	return t.entries[found].Client, true
+	return f.entries[found].Client, true
 }
 
-func (t *Tokens) reload(now time.Time) {
-	if now.Sub(t.checked) < checkInterval {
-		return
-	}
-	t.checked = now
-	info, err := os.Stat(t.path)
-	if file.Unchanged(t.info, info) {
-		return
-	}
-	t.info, t.entries = info, nil
+func (f *tokenFile) reload() {
+	f.checked = time.Now()
+	wasRead := false
+	err := f.follower.Update(func() error {
+		wasRead = true
+		return f.read()
+	})
 	if err == nil {
-		t.entries, err = readEntries(t.path)
-	}
-	if err == nil {
-		t.problem = ""
+		f.problem = ""
 		return
 	}
-	t.info = nil // a change of permissions does not show in it
-	if err.Error() != t.problem && t.failed != nil {
-		t.failed(err)
+	if !wasRead {
+		f.entries = nil
 	}
-	t.problem = err.Error()
+	if err.Error() != f.problem && f.failed != nil {
+		f.failed(err)
+	}
+	f.problem = err.Error()
 }
 
-// readEntries returns the valid entries of a file, also together with an error.
-func readEntries(path string) ([]entry, error) {
-	text, err := file.ReadText(path, fileBytesMax)
+// read sets the entries to the valid ones of the file, also if it returns an error.
+func (f *tokenFile) read() error {
+	f.entries = nil
+	text, err := file.ReadText(f.path, fileBytesMax)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	entries, err := parseEntries(string(text))
-	if err != nil {
-		err = fmt.Errorf("%s: %w", path, err)
+	if f.entries, err = f.parse(string(text)); err != nil {
+		return fmt.Errorf("%s: %w", f.path, err)
 	}
-	return entries, err
+	return nil
+}
+
+// parseOperatorToken accepts any token that is not empty, as HashiCorp Serf does for rpc_auth.
+func parseOperatorToken(text string) ([]entry, error) {
+	token := strings.TrimSpace(text)
+	if token == "" {
+		return nil, errors.New("the file is empty")
+	}
+	return []entry{{sha256.Sum256([]byte(token)), Client{Name: "rpc_auth", Role: Operator}}}, nil
 }
 
 var clientName = sync.OnceValue(func() *regexp.Regexp {

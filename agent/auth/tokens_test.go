@@ -81,7 +81,7 @@ func TestChangedFileIsReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	role := func() Role {
-		tokens.checked = time.Time{} // as if checkInterval had passed
+		tokens.files[0].checked = time.Time{} // as if checkInterval had passed
 		c, _ := tokens.Find(token)
 		return c.Role
 	}
@@ -171,5 +171,40 @@ func TestFileWithAFaultIsReadUntilItWorks(t *testing.T) {
 			_, ok := tokens.Find(token)
 			testutil.Want(t, role, ok, role == "event")
 		}
+	})
+}
+
+func TestOperatorFileIsFollowed(t *testing.T) {
+	dir := t.TempDir()
+	path, others := filepath.Join(dir, "token"), filepath.Join(dir, "tokens")
+	write(t, path, "old\n")
+	write(t, others, "read alice "+token)
+	synctest.Test(t, func(t *testing.T) {
+		tokens, err := Load(others, nil)
+		testutil.Require(t, err)
+		reports := 0
+		tokens = tokens.WithOperatorFile(path, "old", func(error) { reports++ })
+		wantOperator := func(want string) {
+			t.Helper()
+			time.Sleep(checkInterval)
+			for _, text := range []string{"old", "new one", "", " "} {
+				client, _ := tokens.Find(text)
+				testutil.Want(t, fmt.Sprintf("%q is an operator", text), client.Role == Operator, text == want)
+			}
+			client, _ := tokens.Find(token)
+			testutil.Want(t, "role of alice", client.Role, Read)
+		}
+		wantOperator("old")
+		write(t, path, "\ufeff new one\r\n")
+		client, _ := tokens.Find("new one")
+		testutil.Want(t, "immediately after the change", client, Client{"rpc_auth", Operator})
+		wantOperator("new one")
+		write(t, path, " \n")
+		wantOperator("none")
+		write(t, path, "old")
+		wantOperator("old")
+		testutil.Require(t, os.Remove(path))
+		wantOperator("none")
+		testutil.Want(t, "reports", reports, 2)
 	})
 }

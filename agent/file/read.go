@@ -3,13 +3,18 @@ package file
 import (
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
+	"slices"
+	"sync"
+	"time"
 )
 
 // Read returns the content of a file, which may also be a pipe. It fails if there are more than
 // bytesMax bytes.
 func Read(path string, bytesMax int) ([]byte, error) {
+	start := new(time.Now())
+	reads.Store(start, path)
+	defer reads.Delete(start)
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -18,14 +23,19 @@ func Read(path string, bytesMax int) ([]byte, error) {
 	return ReadAll(f, path, bytesMax)
 }
 
-// Unchanged reports whether a file need not be read again. before is from the time of the last
-// read. Either can be nil. A pipe never changes: its writer has gone, so a second read would find
-// nothing, or wait forever.
-func Unchanged(before, now fs.FileInfo) bool {
-	if before == nil || now == nil || !os.SameFile(before, now) {
-		return false
+// reads has the path of each call of Read in progress, by the address of its start time.
+var reads sync.Map
+
+// SlowReads returns the sorted paths that Read has been reading for at least d, such as pipes
+// without a writer and files on a hung disk.
+func SlowReads(d time.Duration) (paths []string) {
+	for start, path := range reads.Range {
+		if time.Since(*start.(*time.Time)) >= d {
+			paths = append(paths, path.(string))
+		}
 	}
-	return now.Mode().Type() == fs.ModeNamedPipe || (before.Size() == now.Size() && before.ModTime().Equal(now.ModTime()))
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }
 
 // ReadAll returns everything that r contains. It fails if that is more than bytesMax bytes. The

@@ -1,13 +1,13 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"sync"
 
 	"serf/agent/file"
@@ -28,7 +28,7 @@ type TLSFiles struct {
 
 // Server returns the configuration of a server. It fails if a file is invalid. When certificate or
 // key change, they are read again for the next client; if that fails, the old ones stay in use and
-// failed, if not nil, is called with the error.
+// failed, if not nil, is called with the error. A pipe is read only once.
 func (f TLSFiles) Server(failed func(error)) (*tls.Config, error) {
 	pair := &reloadingCert{files: f, failed: failed}
 	if err := pair.load(); err != nil {
@@ -94,53 +94,69 @@ type reloadingCert struct {
 	files  TLSFiles
 	failed func(error)
 
-	mu    sync.Mutex
-	pair  *tls.Certificate
-	state [2]os.FileInfo // of the files from which pair was read
+	mu        sync.Mutex
+	cert, key pemFile
+	pair      *tls.Certificate
 }
 
-// current returns the latest valid certificate.
+// pemFile keeps the content of a file, because a certificate can be renewed while its key has come
+// from a pipe.
+type pemFile struct {
+	follower file.Follower
+	content  []byte
+}
+
+// current returns the latest valid certificate. After an error, the next call tries again.
 func (r *reloadingCert) current() *tls.Certificate {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if state := r.states(); file.Unchanged(r.state[0], state[0]) && file.Unchanged(r.state[1], state[1]) {
+	hasChanged := false
+	update := func(f *pemFile, path string) error {
+		return f.follower.Update(func() (err error) {
+			hasChanged = true
+			f.content, err = readPEM(path)
+			return err
+		})
+	}
+	err := cmp.Or(update(&r.cert, r.files.Cert), update(&r.key, r.files.Key))
+	if err == nil && hasChanged {
+		err = r.parse()
+	}
+	if err == nil {
 		return r.pair
 	}
-	if err := r.load(); err != nil && r.failed != nil {
+	r.cert.follower.Retry()
+	r.key.follower.Retry()
+	if r.failed != nil {
 		r.failed(err)
 	}
 	return r.pair
 }
 
-// load reads the files. After an error the old certificate stays in use and the next client causes
-// another attempt: a new owner or mode can make a file readable without changing its content.
-func (r *reloadingCert) load() error {
+// load reads the files for the first time.
+func (r *reloadingCert) load() (err error) {
 	if r.files.Cert == "" || r.files.Key == "" {
 		return errors.New("certificate and key must be configured together")
 	}
-	state := r.states() // before reading: a later change is seen next time
-	cert, err := readPEM(r.files.Cert)
-	if err != nil {
+	r.cert.follower, r.key.follower = file.Follow(r.files.Cert), file.Follow(r.files.Key)
+	if r.cert.content, err = readPEM(r.files.Cert); err != nil {
 		return err
 	}
-	key, err := readPEM(r.files.Key)
-	if err != nil {
+	if r.files.Key == r.files.Cert { // it may be a pipe
+		r.key.content = r.cert.content
+	} else if r.key.content, err = readPEM(r.files.Key); err != nil {
 		return err
 	}
-	pair, err := tls.X509KeyPair(cert, key)
+	return r.parse()
+}
+
+func (r *reloadingCert) parse() error {
+	pair, err := tls.X509KeyPair(r.cert.content, r.key.content)
 	if err != nil {
 		return fmt.Errorf("%s and %s: %w", r.files.Cert, r.files.Key, err)
 	}
-	r.pair, r.state = &pair, state
+	r.pair = &pair
 	return nil
-}
-
-// states returns the state of both files, nil for one that cannot be examined.
-func (r *reloadingCert) states() (s [2]os.FileInfo) {
-	for i, path := range [...]string{r.files.Cert, r.files.Key} {
-		s[i], _ = os.Stat(path)
-	}
-	return s
 }
 
 // startTLS performs the TLS handshake with the agent at address. It closes nc on an error.

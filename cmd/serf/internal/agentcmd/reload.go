@@ -37,6 +37,7 @@ type reloaded struct {
 func (a *agentProcess) beginReload() {
 	if a.reload.result != nil {
 		a.reload.again = true
+		a.out.output("Waiting for the previous reload to end")
 		return
 	}
 	a.out.output("Reloading configuration...")
@@ -44,7 +45,9 @@ func (a *agentProcess) beginReload() {
 	result, applied := make(chan reloaded, 1), a.config
 	a.reload.result = result
 	go func() {
+		stop := a.nameSlowReads()
 		r := a.source.reload(applied)
+		stop()
 		if !slices.ContainsFunc(r.notes, isAboutHungDisk) { // the tags file may be on that disk
 			for _, c := range a.tagsFileChecks() {
 				r.notes = append(r.notes, fmt.Sprintf("Warning: %s; %s", c.Text, c.Remedy))

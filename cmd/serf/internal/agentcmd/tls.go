@@ -3,9 +3,9 @@ package agentcmd
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"os"
 	"sync"
 
+	"serf/agent/file"
 	"serf/agent/journal"
 	"serf/agent/rpc"
 )
@@ -16,19 +16,18 @@ func (a *agentProcess) serverTLS(component string, files rpc.TLSFiles) (*tls.Con
 	if files == (rpc.TLSFiles{}) {
 		return nil, nil
 	}
-	state, _ := os.Stat(files.CA) // before reading: a later change is seen next time
+	ca := &clientCA{path: files.CA, follower: file.Follow(files.CA)}
 	settings, err := files.Server(func(err error) { a.logOldCertificate(component, err) })
-	// A pipe can be read only once.
-	if err != nil || state == nil || !state.Mode().IsRegular() {
+	if err != nil || files.CA == "" {
 		return settings, err
 	}
-	ca := &clientCA{path: files.CA, pool: settings.ClientCAs, state: state}
+	ca.pool = settings.ClientCAs
 	settings.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		pool, err := ca.current()
 		if err != nil {
 			a.log.PrintfLimited(component+" client CA", journal.Err, component,
 				"Failed to reload the client CA, rejecting new clients: %v", err)
-			pool = x509.NewCertPool()
+			pool = x509.NewCertPool() // nil would stand for the CAs of the system
 		}
 		current := settings.Clone()
 		current.ClientCAs = pool
@@ -48,29 +47,22 @@ func (a *agentProcess) logOldCertificate(component string, err error) {
 type clientCA struct {
 	path string
 
-	mu    sync.Mutex
-	pool  *x509.CertPool
-	state os.FileInfo // of the file from which pool was read
+	mu       sync.Mutex
+	follower file.Follower
+	pool     *x509.CertPool
 }
 
-// current returns the certificates in the file. After an error, the next call tries again: a new
-// owner or mode can make a file readable without changing its content.
+// current returns the certificates that are in the file now.
 func (c *clientCA) current() (*x509.CertPool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	state, err := os.Stat(c.path)
-	if err != nil {
-		return nil, err
-	}
-	isSameVersion := state.ModTime().Equal(c.state.ModTime()) && state.Size() == c.state.Size()
-	if os.SameFile(state, c.state) && isSameVersion {
-		return c.pool, nil
-	}
-	// Unlike Server, Client reads the CA even while the certificate and its key are being replaced.
-	loaded, err := rpc.TLSFiles{CA: c.path}.Client("")
-	if err != nil {
-		return nil, err
-	}
-	c.pool, c.state = loaded.RootCAs, state
-	return c.pool, nil
+	err := c.follower.Update(func() error {
+		// Unlike Server, Client reads the CA even while the certificate and its key are being replaced.
+		loaded, err := rpc.TLSFiles{CA: c.path}.Client("")
+		if err == nil {
+			c.pool = loaded.RootCAs
+		}
+		return err
+	})
+	return c.pool, err
 }
