@@ -14,7 +14,7 @@ func TestValidateNamesFilesWithoutPermission(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(testutil.ShortTempDir(t))
 	testutil.Require(t, err)
 	path := func(name string) string { return filepath.Join(dir, name) }
-	for name, mode := range map[string]os.FileMode{"snapshot": 0o400, "secret": 0, "keys.json": 0o400} {
+	for name, mode := range map[string]os.FileMode{"snapshot": 0o400, "secret": 0, "ring": 0, "tags": 0, "keys.json": 0o400} {
 		testutil.WriteFile(t, path(name), map[string]string{"keys.json": `["MDEyMzQ1Njc4OWFiY2RlZg=="]`}[name])
 		if err := os.Chmod(path(name), mode); err != nil {
 			t.Fatal(err)
@@ -30,10 +30,10 @@ func TestValidateNamesFilesWithoutPermission(t *testing.T) {
 		status int
 		want   []string
 	}{
-		{[]string{"-snapshot=" + path("secret"), "-keyring-file=" + path("secret"), "-tags-file=" + path("secret")}, 1, []string{
+		{[]string{"-snapshot=" + path("secret"), "-keyring-file=" + path("ring"), "-tags-file=" + path("tags")}, 1, []string{
 			"==> Failed to setup snapshot: failed to open snapshot: open " + path("secret") + denied,
-			"==> Failed to read keyring file: open " + path("secret") + denied,
-			"==> Failed to read tags file: open " + path("secret") + denied,
+			"==> Failed to read keyring file: open " + path("ring") + denied,
+			"==> Failed to read tags file: open " + path("tags") + denied,
 			"==> hint: this process runs as user ",
 		}},
 		{[]string{"-rpc-addr=unix://" + path("sock")}, 1, []string{"listen unix " + path("sock") + ": bind" + denied}},

@@ -180,3 +180,17 @@ func TestValidateKeepsASecretReadableForTheAgent(t *testing.T) {
 	testutil.Want(t, "exit status", status, 0)
 	testutil.Want(t, "advice on the group", strings.Contains(out, "first run chgrp GROUP"), os.Geteuid() == 0)
 }
+
+func TestSnapshotPathOfAnotherProgramIsLeftAlone(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "shop.json")
+	const content, problem = `{"port": 80}`, "shop.json: the file is not a snapshot; correct snapshot_path"
+	testutil.WriteFile(t, path, content)
+	if out, status := validateOutput(t, "-snapshot="+path); status != 1 || !strings.Contains(out, problem) {
+		t.Errorf("exit status %d\n%s", status, out)
+	}
+	a := startAgent(program{}, "a", "-snapshot="+path)
+	a.awaitOutput(t, `\[ERR\] serf: snapshot: continuing without a snapshot: .*`+problem)
+	a.stop()
+	<-a.exited
+	testutil.CheckFile(t, path, content)
+}

@@ -6,29 +6,49 @@ import (
 	"strings"
 )
 
-// signatures begin the lines that only a snapshot has.
-var signatures = []string{
+// lineStarts begin the lines of a snapshot that are not comments.
+var lineStarts = []string{
 	alivePrefix, notAlivePrefix, clockPrefix, eventClockPrefix, queryClockPrefix, coordinatePrefix,
-	leaveLine + "\n", checksumPrefix, nodePrefix,
+	leaveLine + "\n", leaveLine + "\r",
 }
 
 // A sector that was not written reads as one of these. The second comes from flash memory.
 var zeroed, erased = strings.Repeat("\x00", 512), strings.Repeat("\xff", 512)
 
-// IsForeign reports whether src begins like another kind of file: it has content, but no line of a
-// snapshot. What a crash leaves is not foreign: nothing, the start of a line, or a lost
-// sector and the rest of its last line.
+// IsForeign reports whether src begins like another kind of file: it has content, but no line that
+// only a snapshot has. What a crash leaves is not foreign: nothing, the start of a line, or lost
+// sectors and the rest of their last line.
 func IsForeign(src io.Reader) bool {
 	head, _ := io.ReadAll(io.LimitReader(src, bufferBytes)) // Replay reports the error
 	hasContent := false
 	for line := range strings.Lines(string(head)) {
-		isLost := strings.HasPrefix(line, zeroed) || strings.HasPrefix(line, erased)
-		line = strings.Trim(line, "\x00")
-		if slices.ContainsFunc(signatures, func(s string) bool { return strings.HasPrefix(line, s) }) {
+		text := strings.Trim(line, "\x00")
+		if provesSnapshot(text) {
 			return false
 		}
-		isTorn := slices.ContainsFunc(signatures, func(s string) bool { return strings.HasPrefix(s, line) })
-		hasContent = hasContent || (!isLost && !isTorn && strings.TrimSpace(line) != "" && line[0] != '#')
+		// A disk image also begins with zeros, but has more of them between its data.
+		isLost := (strings.HasPrefix(line, zeroed) || strings.HasPrefix(line, erased)) && !strings.Contains(text, "\x00")
+		hasContent = hasContent || (!isLost && !mayBeInSnapshot(text))
 	}
 	return hasContent
+}
+
+// provesSnapshot reports whether only a snapshot has line. The start of a line is not enough,
+// because a file in YAML may have "alive: true".
+func provesSnapshot(line string) bool {
+	last := []byte(strings.TrimSpace(line[strings.LastIndexByte(line, ' ')+1:]))
+	_, endsInAddr := parseAddr(last)
+	_, endsInNumber := parseUint(last)
+	return startsWith(line, notAlivePrefix, eventClockPrefix, queryClockPrefix, checksumPrefix) ||
+		(startsWith(line, alivePrefix) && endsInAddr) || (startsWith(line, clockPrefix) && endsInNumber)
+}
+
+// mayBeInSnapshot reports whether line is empty, a comment, or at least a part of a record.
+func mayBeInSnapshot(line string) bool {
+	isTorn := slices.ContainsFunc(lineStarts, func(start string) bool { return strings.HasPrefix(start, line) })
+	return isTorn || strings.TrimSpace(line) == "" || startsWith(line, "#") || startsWith(line, lineStarts...)
+}
+
+func startsWith(line string, starts ...string) bool {
+	return slices.ContainsFunc(starts, func(start string) bool { return strings.HasPrefix(line, start) })
 }
