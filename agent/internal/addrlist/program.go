@@ -27,7 +27,8 @@ const (
 	quotedBytesMax = 200
 )
 
-// ErrEmptyOutput reports that a program succeeded and printed neither an address nor a message.
+// ErrEmptyOutput reports that a program succeeded without printing an address. That is a valid
+// result, even if the program has printed a message.
 var ErrEmptyOutput = errors.New("the program printed no addresses")
 
 var errStuck = errors.New("the program has exceeded its time, and has processes that cannot be killed; it runs again when they have exited")
@@ -76,7 +77,7 @@ func (s Source) run(ctx context.Context, timeout time.Duration) ([]Entry, error)
 	case err != nil || len(entries) > 0:
 		return entries, err
 	case reason != "":
-		return nil, fmt.Errorf("the program printed no addresses: %s", reason)
+		return nil, fmt.Errorf("%w: %s", ErrEmptyOutput, reason)
 	}
 	return nil, ErrEmptyOutput
 }
