@@ -67,6 +67,15 @@ func dumpText(text string) string {
 	return text
 }
 
+func TestNameOfAHandlerHasNoPassword(t *testing.T) {
+	tel := Start(Config{Read: func(context.Context, *Collector) {}})
+	defer tel.Close()
+	tel.Sample("agent.invoke.true --password=hunter2", 1)
+	if got := dump(t, tel); !strings.Contains(got, "'serf-agent.agent.invoke.true_--password=...'") {
+		t.Errorf("got\n%s", got)
+	}
+}
+
 func TestLastMinuteIsStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reads := 0

@@ -29,3 +29,24 @@ func TestRedactSearchesALongNameOnlyOnce(t *testing.T) {
 	addr := strings.Repeat(`"-A:`, 16<<10) + "=/["
 	testutil.CheckMemoryLimit(t, len(addr), 512*len(addr), func() { Redact(addr) })
 }
+
+func TestCommandIsTruncatedBeforeItsFirstSecret(t *testing.T) {
+	for command, want := range map[string]string{
+		"notify --password=hunter2 --to ops":          "notify --password=...",
+		"TOKEN=hunter2 notify":                        "TOKEN=...",
+		"psql postgres://shop:hunter2@db":             "psql postgres://shop:...",
+		"curl -u shop:hunter2 db":                     "curl -u shop:...",
+		"curl -H 'Authorization: Bearer hunter2' db":  "curl -H 'Authorization:...",
+		"curl -H 'X-Api-Key: hunter2' db":             "curl -H 'X-Api-Key:...",
+		"TOKEN=hunter2 psql postgres://a:hunter2@db":  "TOKEN=...",
+		"notify --token-file /etc/token --key hunter": "notify --token-file ...",
+	} {
+		testutil.Want(t, command, RedactCommand(command), want)
+	}
+	// Graphs rely on these names.
+	for _, command := range []string{
+		"/etc/serf/deploy.sh --host=shop01", "curl http://db:8080/a@b", "notify --token-file /etc/token", "date -u +%H",
+	} {
+		testutil.Want(t, command, RedactCommand(command), command)
+	}
+}

@@ -30,6 +30,24 @@ func RedactExceptPaths(addr string) string {
 	return Redact(addr)
 }
 
+// RedactCommand truncates a shell command before its first secret. It returns a command whole if
+// that only names the files of its secrets.
+func RedactCommand(command string) string {
+	if found := unnamedSecret().FindStringSubmatchIndex(command); found != nil {
+		command = command[:max(found[3], found[5])] + "..."
+	}
+	if name, _ := findSecret(command); name >= 0 && !hasNoSecret(command[name:]) {
+		return hideSecrets(command)
+	}
+	return command
+}
+
+// unnamedSecret matches credentials in a URL, an HTTP header or curl's -u. The secret follows the
+// group that has matched.
+var unnamedSecret = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(://[^\s/:@]*:)[^\s/]+@|((?i:authorization|token|api-?key):|\s(?:-u\s*|--user[\s=]+)[^\s:]+:)\s*[^\s/]`)
+})
+
 // IsPlainSetting reports whether neither the name nor the value of a setting suggests a secret.
 func IsPlainSetting(name, value string) bool { return hasNoSecret(name + "=" + value) }
 
