@@ -67,10 +67,10 @@ func Load(path string, failed func(error)) (*Tokens, error) {
 	return &Tokens{files: []*tokenFile{f}}, nil
 }
 
-// WithOperatorFile returns the tokens of t, which may be nil, and the token in the file at path. That
-// file contains only a token, which has the name rpc_auth and the role Operator. token is what the
-// caller has read from it, because a pipe cannot be read again. While the file is empty or cannot be
-// read, it has no valid token, and failed is called as with Load.
+// WithOperatorFile returns the tokens of t, which may be nil, and the token in the file at path.
+// That file contains only a token, which has the name rpc_auth and the role Operator. token is what
+// the caller has read from it, because a pipe cannot be read again. If the file later is empty or
+// cannot be read, it has no valid token, and failed is called as with Load.
 func (t *Tokens) WithOperatorFile(path, token string, failed func(error)) *Tokens {
 	f := newTokenFile(path, parseOperatorToken, failed)
 	if file.IsPipe(path) || f.read() != nil {

@@ -61,7 +61,7 @@ func ReplaceShared(path string, content []byte, last *Rights, mode fs.FileMode) 
 func (r *Rights) apply(path string) (kept bool, _ error) {
 	hasGroup := setOwner(path, -1, r.GID) == nil
 	hasOwner := setOwner(path, r.UID, -1) == nil
-	mode, acl := r.Mode, r.ACL
+	mode, acl := r.Mode.Perm(), r.ACL
 	groupBits, otherBits := mode>>3&0o7, mode&0o7
 	switch {
 	case r.IsPublic():

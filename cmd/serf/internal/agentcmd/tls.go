@@ -57,7 +57,7 @@ func (c *clientCA) current() (*x509.CertPool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := c.follower.Update(func() error {
-		// Unlike Server, Client reads the CA even while the certificate and its key are being replaced.
+		// Unlike Server, Client reads the CA even while the certificate is being replaced.
 		loaded, err := rpc.TLSFiles{CA: c.path}.Client("")
 		if err == nil {
 			c.pool = loaded.RootCAs
