@@ -194,3 +194,14 @@ func TestSnapshotPathOfAnotherProgramIsLeftAlone(t *testing.T) {
 	<-a.exited
 	testutil.CheckFile(t, path, content)
 }
+
+// The unit runs -validate before each reload.
+func TestSnapshotWithALostSectorIsValid(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "snapshot")
+	for _, content := range []string{strings.Repeat("\x00", 4096) + "0.2:7946\n", strings.Repeat("\xff", 4096), "alive: we"} {
+		testutil.WriteFile(t, path, content)
+		if out, status := validateOutput(t, "-snapshot="+path); status != 0 {
+			t.Errorf("%.12q: exit status %d\n%s", content, status, out)
+		}
+	}
+}
