@@ -35,7 +35,9 @@ func Load(paths []string, overrides ...Layer) (Config, error) {
 	}
 	layers := layersOf(inputs)
 	c := Default().Merge(slices.Concat(layers, overrides)...)
-	ignored = append(ignored, c.overwrittenFiles(inputs)...)
+	if err := c.checkOwnFiles(inputs); err != nil {
+		return Config{}, err
+	}
 	c.SwitchedOff = switchedOff(layers, overrides)
 	for _, f := range inputs {
 		if len(f.warnings) > 0 {
@@ -70,9 +72,14 @@ func readConfigs(paths []string) (inputs []configFile) {
 		if err != nil {
 			inputs = append(inputs, configFile{path: path, err: err})
 		}
-		for _, file := range files {
-			l, warnings, err := readConfig(file)
-			inputs = append(inputs, configFile{file, file != path, l, warnings, err})
+		for _, name := range files {
+			f := configFile{path: name, inDir: name != path}
+			if f.inDir && file.IsPipe(name) { // without a writer, it would block all later reloads
+				f.err = readError(name, errors.New("not a regular file; remove it from the directory"))
+			} else {
+				f.layer, f.warnings, f.err = readConfig(name)
+			}
+			inputs = append(inputs, f)
 		}
 	}
 	return inputs

@@ -94,6 +94,9 @@ func switchedOff(files, overrides []Layer) []string {
 // ApplyReload copies the values that can change while an agent runs from loaded to c. It returns
 // the names of the other keys whose values differ.
 func (c *Config) ApplyReload(loaded Config) (restart []string) {
+	if c.RPCAuthFile != "" && c.RPCAuthFile == loaded.RPCAuthFile {
+		loaded.RPCAuth = c.RPCAuth // the agent follows that file
+	}
 	for _, k := range keys {
 		switch {
 		case k.reloadable:

@@ -90,22 +90,22 @@ func withoutOwnFiles(inputs []configFile, overrides []Layer) (rest []configFile,
 	return rest, warnings
 }
 
-// overwrittenFiles returns warnings if the agent writes to one of inputs, or to the file of another
-// key. They are not errors, because such an agent runs for as long as it starts with new files.
-func (c Config) overwrittenFiles(inputs []configFile) (warnings []string) {
+// checkOwnFiles returns an error if the agent would write to one of inputs, or to the file of
+// another key.
+func (c Config) checkOwnFiles(inputs []configFile) (err error) {
 	check := func(path, key, what string) {
-		if name := c.ownFiles().keyOf(path, key); name != "" {
-			warnings = append(warnings, fmt.Sprintf("%s overwrites %q, which is %s, so the next start may fail; give '%s' a file of its own",
-				keyNamed(name).displayName(), path, what, name))
+		if name := c.ownFiles().keyOf(path, key); name != "" && err == nil {
+			err = fmt.Errorf("%s would overwrite %q, which is %s; give '%s' a file of its own",
+				keyNamed(name).displayName(), path, what, name)
 		}
 	}
 	for _, f := range inputs {
 		check(f.path, "", "a configuration file")
 	}
 	for _, k := range keys {
-		if path, ok := k.field(&c).(*string); ok && k.isPath() && *path != "" && len(warnings) == 0 {
+		if path, ok := k.field(&c).(*string); ok && k.isPath() && *path != "" {
 			check(*path, k.name, "the file of "+k.displayName())
 		}
 	}
-	return warnings
+	return err
 }

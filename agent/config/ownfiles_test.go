@@ -64,14 +64,13 @@ func TestTagsAreNeverSettings(t *testing.T) {
 	}
 }
 
-// HashiCorp Serf starts with these, in a container even each time.
-func TestSharedFilesCauseOnlyAWarning(t *testing.T) {
+func TestFileWithTwoUsesIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		config, path string
 		flags        Layer
 		want         string
 	}{
-		{`{"snapshot_path": "alias/a.json"}`, "d", nil, `'snapshot_path' (-snapshot) overwrites "d/a.json", which is a configuration file`},
+		{`{"snapshot_path": "alias/a.json"}`, "d", nil, `'snapshot_path' (-snapshot) would overwrite "d/a.json", which is a configuration file`},
 		{`{"bind": "x"}`, "d", Layer{"snapshot_path": "d/a.json"}, "which is a configuration file"},
 		{`{}`, "d/a.json", Layer{"tags_file": "d/a.json"}, "which is a configuration file"},
 		{`{"tags_file": "d/x"}`, "d", Layer{"snapshot_path": "alias/x"}, "which is the file of 'snapshot_path'"},
@@ -82,9 +81,9 @@ func TestSharedFilesCauseOnlyAWarning(t *testing.T) {
 		{`{"tags_file": "x.tmp"}`, "d", Layer{"snapshot_path": "x"}, ""},
 	} {
 		inSite(t, map[string]string{"d/a.json": c.config})
-		got, err := Load([]string{c.path}, c.flags)
-		if err != nil || len(got.Ignored) != min(len(c.want), 1) || !strings.Contains(strings.Join(got.Ignored, ""), c.want) {
-			t.Errorf("%s and %v: got %v and %q, want %s", c.config, c.flags, err, got.Ignored, c.want)
+		_, err := Load([]string{c.path}, c.flags)
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
+			t.Errorf("%s and %v: got %v, want %s", c.config, c.flags, err, c.want)
 		}
 	}
 }

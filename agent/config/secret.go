@@ -25,6 +25,7 @@ type Secrets struct {
 
 	pipes  map[string]string // content of paths that are not regular files
 	oldEnv bool              // the variable with the former name is in use
+	isLate bool              // Fill has returned before
 }
 
 // EnvNames returns the names of the variables that Fill reads.
@@ -52,6 +53,7 @@ func (s *Secrets) HiddenEnv() []string {
 // c does not have the secret, in the environment. It returns warnings about secrets that others can
 // read. After an error, which names the key, c is unchanged.
 func (s *Secrets) Fill(c *Config) (warnings []string, err error) {
+	defer func() { s.isLate = true }()
 	filled := *c
 	var errs []error
 	for _, k := range keys {
@@ -149,6 +151,9 @@ func (s *Secrets) useEnv(target key, name, value string) (string, []string) {
 func (s *Secrets) read(path string, redact func(string) string) (string, error) {
 	if value, known := s.pipes[path]; known {
 		return value, nil
+	}
+	if s.isLate && file.IsPipe(path) {
+		return "", fmt.Errorf("%s: %w", path, file.ErrLatePipe)
 	}
 	content, err := file.ReadText(redact(path), secretBytesMax)
 	if err != nil {

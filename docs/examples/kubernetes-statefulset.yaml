@@ -2,7 +2,7 @@
 # Other pods reach metrics and health checks at http://serf-0.serf:7380/metrics, /readyz and /livez.
 # Members and events need a token (auth_tokens_file), even for a proxy in the pod.
 #
-#     (umask 077; serf keygen >gossip.key) && kubectl create secret generic serf --from-file=gossip.key
+#     serf keygen >gossip.key && kubectl create secret generic serf --from-file=gossip.key
 #     kubectl apply -f kubernetes-statefulset.yaml
 #     kubectl exec serf-0 -- serf members
 #

@@ -2,7 +2,7 @@
 # their addresses. Port 7946 must be free there; Docker Swarm and MetalLB use the same one.
 # Other processes of the node get only metrics and health checks, at 127.0.0.1:7380.
 #
-#     (umask 077; serf keygen >gossip.key) && kubectl create secret generic serf --from-file=gossip.key
+#     serf keygen >gossip.key && kubectl create secret generic serf --from-file=gossip.key
 #     kubectl apply -f kubernetes.yaml
 #     kubectl exec daemonset/serf -- serf members
 #

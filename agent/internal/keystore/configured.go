@@ -13,7 +13,7 @@ import (
 
 // configuredPrefix begins the entry of the usage file that records the configured key of the last
 // start. The fingerprint follows, unless there was no such key.
-const configuredPrefix = "configured:"
+const configuredPrefix = "configured-"
 
 func isConfiguredEntry(name string) bool { return strings.HasPrefix(name, configuredPrefix) }
 

@@ -6,9 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
+	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -80,11 +83,30 @@ func (u *keyUsage) open(cfg *Config) {
 		return
 	}
 	counts, err := readKeyUsage(u.file.Path)
+	if err != nil && isForeign(u.file.Path) {
+		u.log.Printf(journal.Err, "agent", "not storing the encryption counter, because %s belongs to another program; "+
+			"rename that file, and restart the agent", u.file.Path)
+		u.file.Path = ""
+		return
+	}
 	if err != nil {
 		u.log.Printf(journal.Warn, "agent", "failed to read the encryption counter, starting at 0: %v", err)
 		return
 	}
 	maps.Copy(u.counts, counts) // counts is nil for the JSON value null
+}
+
+// isForeign reports whether the file at path is not even a damaged object with counts. It may be a
+// copy of the keyring that another program has encrypted.
+func isForeign(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.LimitReader(f, keyUsageFileBytesMax))
+	text := strings.Join(strings.Fields(strings.Trim(string(head), "\x00\xff")), "")
+	return text != "" && (text[0] != '{' || strings.Contains(text, `:"`))
 }
 
 func readKeyUsage(path string) (map[string]uint64, error) {

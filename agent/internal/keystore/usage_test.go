@@ -34,6 +34,19 @@ func TestUnusableCounterFileCausesAWarning(t *testing.T) {
 	})
 }
 
+func TestForeignFileInPlaceOfTheCounterIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, content := range []string{"age-encryption.org/v1\n", `{"kind": "SealedSecret"}`} {
+			path := filepath.Join(t.TempDir(), "keyring")
+			testutil.WriteFile(t, path+keyUsageSuffix, content)
+			k := open(t, Config{KeyringFile: path})
+			k.Close()
+			testutil.CheckFile(t, path+keyUsageSuffix, content)
+			testutil.Want(t, "errors", countLines(k.cfg.Log, "belongs to another program"), 1)
+		}
+	})
+}
+
 func TestFileIsAheadOfTheCountFromTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "keyring")

@@ -26,7 +26,7 @@ func packCheckout(t *testing.T) string {
 // TestManualStartsClusterAfterEachInstallation follows install.md on hosts that never had serf.
 func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 	const page = "../../../docs/install.md"
-	steps := testutil.ManualExample(t, page, "(umask 077; serf keygen") +
+	steps := testutil.ManualExample(t, page, "serf keygen") +
 		"cat >/etc/serf/serf.json <<END\n" + testutil.ManualExample(t, page, "{\n") + "END\n" +
 		`echo '{"event_handlers": ["query:uptime=uptime", "query:user=id -un"]}' >/etc/serf/test.json` + "\n" +
 		testutil.ManualExample(t, page, "sudo install")

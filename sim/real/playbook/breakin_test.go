@@ -130,7 +130,7 @@ func (s *site) lockOutSection() string {
 
 // lockOutCommands returns the commands that stand within the sentences of the lock-out.
 func (s *site) lockOutCommands() (createKey, start, listMembers, listKeys string) {
-	commands := regexp.MustCompile("`(\\(umask|sudo )[^`]*`").FindAllString(s.lockOutSection(), -1)
+	commands := regexp.MustCompile("`(serf keygen|sudo )[^`]*`").FindAllString(s.lockOutSection(), -1)
 	if len(commands) != 4 {
 		s.t.Fatalf("want the commands that create the key, start the agents, and list members and keys, got %q", commands)
 	}

@@ -336,7 +336,7 @@ func TestAgentsOfManualStartWithoutWarnings(t *testing.T) {
 	for _, page := range []string{"install", "operations", "joining", "events", "http", "security"} {
 		manual += strings.ReplaceAll(readExample(t, root+"/docs/"+page+".md"), "\\\n", "")
 	}
-	lines := regexp.MustCompile(`(?m)^(\(umask |openssl |(\w+=\S+ )*serf agent ).*`).FindAllString(manual, -1)
+	lines := regexp.MustCompile(`(?m)^(\(umask |serf keygen |openssl |(\w+=\S+ )*serf agent ).*`).FindAllString(manual, -1)
 	relocate := strings.NewReplacer("/etc/serf", dir, "/var/lib/serf", dir)
 	for i, m := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(manual, -1) {
 		if !strings.Contains(m[1], `"event"`) { // the input of a handler

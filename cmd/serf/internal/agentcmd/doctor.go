@@ -121,7 +121,7 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 	} else {
 		a := &agentProcess{command: command, config: c}
 		a.resolved, _ = c.Resolve() // Check returns its error
-		checked = errors.Join(checked, s.checkProtections(c), c.Check(), a.checkListeners())
+		checked = errors.Join(checked, s.checkProtections(c), c.Check(), a.checkListenersAgain())
 		for _, w := range a.setupWarnings(agentUID) {
 			warnings = append(warnings, strings.Replace(w.text, doctorFirst, restartsHere, 1))
 		}

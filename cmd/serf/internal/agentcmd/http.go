@@ -70,7 +70,7 @@ func (a *agentProcess) serveHTTP() error {
 		Agent: a.agent, Backend: httpBackend{rpcBackend{rpc.ForAgent(a.agent), a}}, Join: a.agent.JoinEach,
 		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Log: a.log,
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
-		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.config.RPCAuth, Anonymous: anonymous,
+		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.fixedToken(), Anonymous: anonymous,
 		Hosts: a.config.HTTPHosts, Handlers: a.handlers.Status, Tags: a.agent.Tags,
 		OnRefusal: a.handlers.NoteRefusal,
 	})

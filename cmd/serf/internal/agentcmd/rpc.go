@@ -20,12 +20,7 @@ func (a *agentProcess) prepareRPC() error {
 		errs = append(errs, errors.New("rpc_auth_optional requires a token: "+
 			"set rpc_auth, rpc_auth_file or SERF_AGENT_RPC_AUTH, or remove rpc_auth_optional"))
 	}
-	if a.config.AuthTokensFile != "" {
-		tokens, err := auth.Load(a.config.AuthTokensFile, func(err error) {
-			a.log.Printf(journal.Err, "agent", "Failed to reload the tokens, using only valid lines: %v", err)
-		})
-		a.tokens, errs = tokens, append(errs, err)
-	}
+	errs = append(errs, a.loadTokens())
 	a.listen = rpc.ListenOptions{Addr: a.config.RPCAddr, SocketMode: a.resolved.SocketMode}
 	files := rpc.TLSFiles{Cert: a.config.RPCTLSCert, Key: a.config.RPCTLSKey, CA: a.config.RPCTLSClientCA}
 	settings, err := a.serverTLS("agent.ipc", files)
@@ -43,7 +38,7 @@ func (a *agentProcess) serveRPC() error {
 	a.out.output("Starting Serf agent RPC...")
 	a.doctor = a.newDoctor()
 	a.server = rpc.NewServer(rpcBackend{rpc.ForAgent(a.agent), a}, rpc.ServerConfig{
-		AuthKey:      a.config.RPCAuth,
+		AuthKey:      a.fixedToken(),
 		AuthOptional: a.resolved.RPCAnonymous != auth.None,
 		AuthRequired: a.resolved.RPCAnonymous == auth.None,
 		Anonymous:    a.resolved.RPCAnonymous,

@@ -18,7 +18,9 @@ import (
 // files.
 func (c Command) Validate() int {
 	a, err := c.process()
+	stop := a.nameSlowReads()
 	err = errors.Join(err, a.checkConfig())
+	stop()
 	if err == nil {
 		for _, line := range a.config.SignerRights() {
 			a.out.output(line)
