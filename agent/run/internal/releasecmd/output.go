@@ -19,14 +19,15 @@ type releaseOutput struct {
 	mu       sync.Mutex
 	observer runcmd.Observer
 	onNote   func(line string)        // may be nil
+	onStall  func(servers []string)   // may be nil
 	progress map[string]string        // the last text of each server without a result
 	details  map[string]runcmd.Result // of the last script of each server
 	outcomes map[string]wire.Outcome  // that were reported
 }
 
-func newReleaseOutput(observer runcmd.Observer, onNote func(string)) *releaseOutput {
+func newReleaseOutput(r Release) *releaseOutput {
 	return &releaseOutput{
-		observer: observer, onNote: onNote,
+		observer: r.Observer, onNote: r.Note, onStall: r.Stalled,
 		progress: make(map[string]string), details: make(map[string]runcmd.Result), outcomes: make(map[string]wire.Outcome),
 	}
 }
@@ -87,19 +88,12 @@ func (o *releaseOutput) note(line string) {
 	}
 }
 
-// stallObserver is an observer that can print the command which ends a hung script. Only the
-// command line knows the flags for that command, so the text cannot be a note.
-type stallObserver interface {
-	// Stalled follows the repeated note of a wait that a hung script on the servers would explain.
-	Stalled(servers []string)
-}
-
 // noteStalled does nothing if servers is empty.
 func (o *releaseOutput) noteStalled(servers []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if observer, ok := o.observer.(stallObserver); ok && len(servers) > 0 {
-		observer.Stalled(servers)
+	if o.onStall != nil && len(servers) > 0 {
+		o.onStall(servers)
 	}
 }
 

@@ -28,6 +28,10 @@ type Release struct {
 	// warning, and the result of a stop. Other hosts have chosen parts of it. It is not called
 	// concurrently with Observer, and may be nil.
 	Note func(line string)
+	// Stalled follows the repeated note of a wait that a hung script on the servers would explain.
+	// Only the caller knows the command that ends such a script. It is called like Note, and may be
+	// nil.
+	Stalled func(servers []string)
 }
 
 // Summary describes the end of a release.
@@ -77,7 +81,7 @@ func newSummary(s *release.Summary) Summary {
 // or describes an invalid field.
 func (r Release) Run(ctx context.Context) (Summary, error) {
 	notStarted := Summary{ExitStatus: release.ExitNotStarted}
-	output := newReleaseOutput(r.Observer, r.Note)
+	output := newReleaseOutput(r)
 	session, err := r.newSession(output)
 	if err != nil {
 		return notStarted, err
