@@ -22,6 +22,7 @@ import (
 	"os"
 	"time"
 
+	"serf/agent/rpc"
 	"serf/cmd/serf/internal/secret"
 )
 
@@ -54,6 +55,8 @@ type program struct {
 	hidden         *secret.Filter // secrets that errors and hints must not quote
 	// rpcTimeout replaces the default timeout for requests that the agent answers from memory.
 	rpcTimeout time.Duration
+	// pipedOptions is the result of rpcOptions if a part of it came from a pipe.
+	pipedOptions *rpc.Options
 
 	// The following fields are set by tests only.
 

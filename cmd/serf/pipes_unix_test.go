@@ -160,3 +160,15 @@ func TestPipeWithoutAWriterIsNamed(t *testing.T) {
 	testutil.WriteFile(t, config+".pipe", "{}")
 	a.awaitOutput(t, "EventMemberUpdate")
 }
+
+// serf render reads its token to check its flags, and again for each connection.
+func TestCommandReadsItsTokenFromAPipeOnce(t *testing.T) {
+	t.Parallel()
+	addr := serveBackend(t, &fakeBackend{}, rpc.ServerConfig{AuthKey: pipedToken})
+	token, template := filepath.Join(t.TempDir(), "token"), filepath.Join(t.TempDir(), "template")
+	testutil.WriteFile(t, template, "rendered")
+	testutil.Require(t, syscall.Mkfifo(token, 0o600))
+	go func() { _ = os.WriteFile(token, []byte(pipedToken), 0o600) }()
+	out, errs, _ := runOn(addr, false, "render", "-template="+template, "-rpc-auth-file="+token)
+	testutil.Want(t, errs, out, "rendered")
+}
