@@ -3,7 +3,7 @@
 //
 // This package is an internal part of the agent. Programs that embed a member import package agent.
 //
-// Start with New and Push. Take fills a packet.
+// Start with New and Push. TakeFor fills a packet.
 //
 // # Model
 //
@@ -24,5 +24,6 @@
 // although no packet can hold them. A full queue drops its last message, whereas HashiCorp Serf
 // lets the queue grow and prunes it periodically.
 //
-// Push, Take and replacement cost O(log n) for each message, and do not allocate in steady state.
+// Push, TakeFor and replacement cost O(log n) for each message, and do not allocate in steady
+// state.
 package broadcast

@@ -2,6 +2,8 @@ package broadcast_test
 
 import (
 	"fmt"
+	"math"
+	"net/netip"
 
 	"serf/broadcast"
 )
@@ -12,7 +14,7 @@ func Example() {
 	q.Push("node-a", []byte("a is alive"), true) // replaces the older message about node-a
 
 	var packet broadcast.Batch
-	q.Take(&packet, 2, 1398, 5)
+	q.TakeFor(netip.AddrPort{}, &packet, 2, 1398, 5, broadcast.Selection{Below: math.MaxInt, Copies: 1})
 	for message := range packet.All {
 		fmt.Printf("%s\n", message)
 	}

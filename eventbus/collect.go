@@ -127,21 +127,6 @@ func (q *Queries) MemberDeparted(name string) {
 	}
 }
 
-// Outstanding returns the members whose replies a running query still expects.
-func (q *Queries) Outstanding(id QueryID) []*Member {
-	c := q.running.byID[id]
-	if c == nil {
-		return nil
-	}
-	members := make([]*Member, 0, c.outstanding)
-	for i, mark := range c.marks {
-		if mark&markOutstanding != 0 {
-			members = append(members, c.members[i])
-		}
-	}
-	return members
-}
-
 // Cancel ends a query. It does nothing if the query has already ended.
 func (q *Queries) Cancel(id QueryID) {
 	if c := q.running.byID[id]; c != nil {
@@ -293,7 +278,8 @@ func (c *collector) expectMember(i int, selected *tagSelection, p *QueryParams) 
 	if p.Name == QueryConflict && m.Name == string(p.Payload) {
 		return // members do not vote on their own name
 	}
-	// An old member announces only its role, so it may match by a tag that is not known here.
+	// A member with protocol 2, as in old versions of HashiCorp Serf, announces only its role, so it
+	// may match by a tag that is not known here.
 	hasHiddenTags := m.Versions[5] == roleProtocol && p.needsAllTags()
 	if selected.includes(m.Tags) || hasHiddenTags {
 		c.marks[i] = markOutstanding

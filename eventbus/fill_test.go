@@ -2,6 +2,8 @@ package eventbus
 
 import (
 	"bytes"
+	"math"
+	"net/netip"
 	"slices"
 	"testing"
 
@@ -44,7 +46,8 @@ func TestBroadcastQueueVectors(t *testing.T) {
 			var packet broadcast.Batch
 			used := 0
 			for _, queue := range queues {
-				used += queue.Take(&packet, v.Overhead, v.Limit-used, v.NumNodes)
+				used += queue.TakeFor(netip.AddrPort{}, &packet, v.Overhead, v.Limit-used, v.NumNodes,
+					broadcast.Selection{Below: math.MaxInt, Copies: 1})
 			}
 			got := []int{}
 			for m := range packet.All {

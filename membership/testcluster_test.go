@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -156,7 +157,7 @@ func (m *testCluster) compare(t *testing.T, want *membertest.Result) {
 // user messages.
 func (m *testCluster) queued() (messages []string) {
 	var b broadcast.Batch
-	m.network.Queues[spread.Intents].Take(&b, 3, math.MaxInt32, 1)
+	m.network.Queues[spread.Intents].TakeFor(netip.AddrPort{}, &b, 3, math.MaxInt32, 1, broadcast.Selection{Below: math.MaxInt, Copies: 1})
 	for message := range b.All {
 		messages = append(messages, hex.EncodeToString(message[1:]))
 	}

@@ -42,8 +42,10 @@ func TestFirstGossipIsImmediate(t *testing.T) {
 
 // markForwarded counts one transmit of each new message of q.
 func markForwarded(t testing.TB, q *broadcast.Queue) {
-	for count := testutil.LoopLimit(t, 100_000); q.HasUnsent(); count() {
-		q.TakeNew(new(broadcast.Batch), 0, 1<<20, 10, 1)
+	count := testutil.LoopLimit(t, 100_000)
+	for unsent, _ := q.UnsentSize(); unsent > 0; unsent, _ = q.UnsentSize() {
+		count()
+		q.TakeFor(netip.AddrPort{}, new(broadcast.Batch), 0, 1<<20, 10, broadcast.Selection{Below: 1, Copies: 1})
 	}
 }
 

@@ -174,7 +174,7 @@ func TestRefutationReplacesOldBroadcast(t *testing.T) {
 	handleMessage(t, n, epoch, suspectOf("m0", 7, "m2"))
 	want(t, "queued", n.queue.Len(), 1)
 	var b broadcast.Batch
-	n.queue.Take(&b, 0, 1<<16, 5)
+	n.queue.TakeFor(netip.AddrPort{}, &b, 0, 1<<16, 5, broadcast.Selection{Below: math.MaxInt, Copies: 1})
 	m, err := DecodeAlive(b.Body)
 	if err != nil || m.Incarnation != 8 || string(m.Meta) != "x" {
 		t.Errorf("got %+v, %v, want incarnation 8 with the new metadata", m, err)

@@ -256,7 +256,7 @@ func (p *Parts) Forget() {
 // Gossiped returns the messages of a queue, and counts them as sent often enough.
 func (p *Parts) Gossiped(kind spread.Kind) (messages [][]byte) {
 	var b broadcast.Batch
-	p.Node.queues[kind].TakeSome(&b, 0, math.MaxInt32, 1, broadcast.Selection{Below: math.MaxInt, Copies: 100})
+	p.Node.queues[kind].TakeFor(netip.AddrPort{}, &b, 0, math.MaxInt32, 1, broadcast.Selection{Below: math.MaxInt, Copies: 100})
 	for m := range b.All {
 		messages = append(messages, m[1:])
 	}
@@ -265,7 +265,7 @@ func (p *Parts) Gossiped(kind spread.Kind) (messages [][]byte) {
 
 // SendOnce counts the messages of a queue as sent once.
 func (p *Parts) SendOnce(kind spread.Kind) {
-	p.Node.queues[kind].Take(new(broadcast.Batch), 0, math.MaxInt32, 1)
+	p.Node.queues[kind].TakeFor(netip.AddrPort{}, new(broadcast.Batch), 0, math.MaxInt32, 1, broadcast.Selection{Below: math.MaxInt, Copies: 1})
 }
 
 // SendTo fills a packet to a peer from a queue, and returns the number of its messages.

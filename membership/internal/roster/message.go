@@ -78,8 +78,8 @@ func appendNames(dst []byte, names []string) []byte {
 	return dst
 }
 
-// DecodePushPull decodes a user state, including its type byte. Old versions do not send
-// QueryLTime. Payloads are slices of b. known is the receiver's, or nil. It provides the
+// DecodePushPull decodes a user state, including its type byte. Old versions of HashiCorp Serf do
+// not send QueryLTime. Payloads are slices of b. known is the receiver's, or nil. It provides the
 // names that it contains, and is compared with StatusLTimes: see PushPull.Same and PushPull.Stale.
 func DecodePushPull(b []byte, known *Syncer) (*PushPull, error) {
 	d := decoder{wire.NewDecoder("push/pull", wire.TypePushPull, b, pushPullFields)}

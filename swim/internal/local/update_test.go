@@ -58,7 +58,8 @@ func TestQuickUpdateWaitsForARoundIfItIsForwarded(t *testing.T) {
 		p.Broadcasts()
 		p.Wait(tt.after)
 		p.Announcer.SetMeta([]byte("b"))
-		testutil.Want(t, fmt.Sprint(tt), !p.Queue.HasUnsent(), tt.waits)
+		unsent, _ := p.Queue.UnsentSize()
+		testutil.Want(t, fmt.Sprint(tt), unsent == 0, tt.waits)
 	}
 }
 

@@ -1,6 +1,7 @@
 package ping_test
 
 import (
+	"math"
 	"net/netip"
 	"testing"
 
@@ -29,5 +30,5 @@ func askForHelp(t *testing.T, p *parttest.Parts, member, host uint32, wantNack b
 // queueRepetition queues a broadcast that other packets may take along.
 func queueRepetition(p *parttest.Parts) {
 	p.Send.Push("x", []byte{byte(wire.TypeUser)}, false)
-	p.Queue.Take(new(broadcast.Batch), 0, 100, 3)
+	p.Queue.TakeFor(netip.AddrPort{}, new(broadcast.Batch), 0, 100, 3, broadcast.Selection{Below: math.MaxInt, Copies: 1})
 }
