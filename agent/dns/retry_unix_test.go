@@ -15,7 +15,7 @@ import (
 
 func TestFailedSocketIsLoggedAndRetried(t *testing.T) {
 	log := journal.New(journal.Options{})
-	s := startWith(t, "127.0.0.1", Config{Log: log, View: viewOf(0, testMembers...)})
+	s := startWith(t, "127.0.0.1", Config{Log: log, RatedView: trusted(viewOf(0, testMembers...))})
 	for _, c := range []struct {
 		network, text string
 		setDeadline   func(time.Time) error

@@ -22,7 +22,6 @@ import (
 	"serf/agent"
 	"serf/agent/internal/control"
 	"serf/agent/journal"
-	"serf/membership"
 )
 
 // component names this package in the log.
@@ -48,10 +47,8 @@ type Config struct {
 	Domain string
 	// TTL is how long clients can cache answers.
 	TTL time.Duration
-	// View returns the current members. It is called concurrently.
-	View func() *membership.View
-	// RatedView replaces View if it is set, usually to [agent.Agent.RatedView]. Answers that may be
-	// wrong because of a doubtful view are then replaced by SERVFAIL.
+	// RatedView returns the current members, usually [agent.Agent.RatedView]. Answers that may be
+	// wrong because of a doubtful view are replaced by SERVFAIL. It is called concurrently.
 	RatedView func() agent.RatedView
 	// RateLimit is the number of complete UDP responses to each other host in one second. Above it,
 	// clients are told to use TCP. 0 means 200.
@@ -136,9 +133,6 @@ func Listen(cfg Config) (*Server, error) {
 		cfg.Log.PrintfLimited("dns full", journal.Warn, component, "Connection limit reached (%d): closing idle ones", connsMax)
 	}
 	s.closed, s.close = context.WithCancel(context.Background())
-	if cfg.RatedView == nil {
-		s.cfg.RatedView = func() agent.RatedView { return agent.RatedView{View: cfg.View()} }
-	}
 	for _, conn := range packets {
 		s.wg.Go(func() { s.servePackets(conn) })
 	}

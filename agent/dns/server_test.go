@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"serf/agent"
 	"serf/agent/internal/control"
 	"serf/eventbus"
 	"serf/membership"
@@ -24,7 +25,12 @@ import (
 // start starts a server on a free port of host.
 func start(t *testing.T, host string, view func() *membership.View) *Server {
 	t.Helper()
-	return startWith(t, host, Config{View: view})
+	return startWith(t, host, Config{RatedView: trusted(view)})
+}
+
+// trusted rates each result of view as free of doubt.
+func trusted(view func() *membership.View) func() agent.RatedView {
+	return func() agent.RatedView { return agent.RatedView{View: view()} }
 }
 
 func startWith(t *testing.T, host string, cfg Config) (s *Server) {
