@@ -253,7 +253,7 @@ func TestMissingAndNilFieldsAreZero(t *testing.T) {
 				t.Errorf("%s from %x: got %+v, %v, want zero", name, b, got, err)
 			}
 		}
-		for _, b := range []string{"\x90", "\x91\x81\x01\x02", "\x01", "\xa1a", "\x81\x01\x02"} {
+		for _, b := range []string{"\x91\x81\x01\x02", "\x01", "\xa1a", "\x81\x01\x02"} {
 			if _, err := m.decode([]byte(b)); !errors.Is(err, msgpack.ErrType) {
 				t.Errorf("%s from %x: got %v, want %v", name, b, err, msgpack.ErrType)
 			}

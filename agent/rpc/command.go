@@ -20,6 +20,9 @@ type command struct {
 	handler
 	// empty is the body of the reply to a client whose role is too low. nil means none.
 	empty any
+	// isConfigured is set for commands that a part outside the agent executes. Without that part,
+	// the command is not supported.
+	isConfigured func(*ServerConfig) bool
 }
 
 // handler executes the requests of a command.
@@ -72,14 +75,18 @@ var commands = map[string]command{
 	"install-key":      {op: control.ManageKeys, kind: kindKeys, handler: changeKey(Backend.InstallKey), empty: noKeys},
 	"use-key":          {op: control.ManageKeys, kind: kindKeys, handler: changeKey(Backend.UseKey), empty: noKeys},
 	"remove-key":       {op: control.ManageKeys, kind: kindKeys, handler: changeKey(Backend.RemoveKey), empty: noKeys},
-	"list-keys":        {op: control.ManageKeys, kind: kindKeys, handler: handler{run: (*conn).runListKeys}, empty: noKeys},
-	"doctor":           {op: control.RunDoctor, handler: withBody((*conn).runDoctor)},
+	"list-keys":        {op: control.ManageKeys, kind: kindKeys, handler: withoutBody((*conn).runListKeys), empty: noKeys},
+	"doctor":           {op: control.RunDoctor, handler: withBody((*conn).runDoctor), isConfigured: hasDoctor},
 	"recent-events":    {op: control.ReadEvents, handler: withoutBody((*conn).runRecentEvents)},
 	"failures":         {op: control.ReadMembers, handler: withoutBody((*conn).runFailures)},
-	"relay-run":        {op: control.RelayRun, handler: withBody((*conn).runRelay)},
-	"report-render":    {op: control.ReadMembers, handler: withBody((*conn).runReportRender)},
+	"relay-run":        {op: control.RelayRun, handler: withBody((*conn).runRelay), isConfigured: relaysRuns},
+	"report-render":    {op: control.ReadMembers, handler: withBody((*conn).runReportRender), isConfigured: takesReports},
 	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinate), empty: coordinateReply{}},
 }
+
+func hasDoctor(cfg *ServerConfig) bool    { return cfg.Doctor != nil }
+func relaysRuns(cfg *ServerConfig) bool   { return cfg.RelayRun != nil }
+func takesReports(cfg *ServerConfig) bool { return cfg.TakeRenderReport != nil }
 
 func (c *conn) runHandshake(seq uint64, q handshakeRequest) error {
 	switch {

@@ -120,7 +120,7 @@ func (c *conn) serveOne() error {
 	if err != nil {
 		return err
 	}
-	if c.handshakeDone && string(c.buf) == emptyMap {
+	if c.handshakeDone && (string(c.buf) == emptyMap || isEmptyArray(c.buf)) {
 		return nil // clients that send a body with each command send this one where there is none
 	}
 	c.server.commands.Add(1)
@@ -130,7 +130,7 @@ func (c *conn) serveOne() error {
 		return c.refuse(h.Seq, textHandshakeRequired)
 	case c.needsAuth() && !cmd.beforeAuth:
 		return c.demandAuth(h.Seq, cmd)
-	case !known || !c.server.supports(h.Command):
+	case !known || (cmd.isConfigured != nil && !cmd.isConfigured(&c.server.cfg)):
 		return c.refuse(h.Seq, textUnsupportedCommand)
 	}
 	body, err := c.readBody(cmd)

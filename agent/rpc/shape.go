@@ -20,11 +20,12 @@ import (
 //
 // A nil shape accepts every complete value.
 type shape struct {
-	kind    reflect.Kind      // String also for bytes, Int and Uint for all widths
-	max     uint64            // of a Uint
-	element *shape            // of a Map or Slice
-	fields  map[string]*shape // of a Struct, by their names in the message
-	order   []string          // of the fields in the array form, which has no optional ones
+	kind      reflect.Kind      // String also for bytes, Int and Uint for all widths
+	max       uint64            // of a Uint
+	element   *shape            // of a Map or Slice
+	fields    map[string]*shape // of a Struct, by their names in the message
+	order     []string          // of the fields in the array form, which has no optional ones
+	isTextMap bool              // see textMap
 }
 
 var shapes sync.Map // from reflect.Type to *shape
@@ -48,7 +49,7 @@ func newShape(t reflect.Type) *shape {
 	case zero.CanUint():
 		return &shape{kind: reflect.Uint, max: math.MaxUint64 >> (64 - t.Bits())}
 	case kind == reflect.Map, kind == reflect.Slice:
-		return &shape{kind: kind, element: shapeOf(t.Elem())}
+		return &shape{kind: kind, element: shapeOf(t.Elem()), isTextMap: t == reflect.TypeFor[textMap]()}
 	case kind == reflect.Pointer:
 		return shapeOf(t.Elem())
 	case kind == reflect.Struct && t != reflect.TypeFor[time.Time]():
@@ -115,8 +116,19 @@ func (s *shape) checkList(r *msgpack.Reader) error {
 	return err
 }
 
+// isEmptyArray reports whether b begins with an empty array, which is also how PHP encodes an empty
+// map.
+func isEmptyArray(b []byte) bool {
+	r := msgpack.NewReader(b)
+	n, isMap, err := r.Container()
+	return err == nil && !isMap && n == 0
+}
+
 // checkMap checks a map or a struct. With an error it returns the key of the invalid value, if any.
 func (s *shape) checkMap(r *msgpack.Reader) (string, error) {
+	if s.isTextMap && isEmptyArray(r.Rest()) {
+		return "", r.Skip()
+	}
 	n, err := r.Map()
 	if err != nil {
 		return "", err
@@ -143,7 +155,7 @@ func (s *shape) checkMap(r *msgpack.Reader) (string, error) {
 func (s *shape) checkRequest(r *msgpack.Reader) (checked []byte, field string, err error) {
 	start := *r
 	n, err := r.Array()
-	if err != nil || n == 0 {
+	if err != nil {
 		*r = start
 		field, err = s.checkMap(r)
 		return start.Rest(), field, err
