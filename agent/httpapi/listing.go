@@ -89,8 +89,8 @@ func (s snapshot) find(name string) (*entry, error) {
 	return s.entries[i], nil
 }
 
-// memberFilter holds the parameters name, status and tag=KEY=EXPRESSION, which mean the same as in
-// "serf members", and the maximum number of results.
+// memberFilter holds the parameters name, status and tag=KEY=EXPRESSION, which must match whole
+// values, and the maximum number of results.
 type memberFilter struct {
 	name, status string
 	tags         map[string]string
@@ -108,27 +108,21 @@ func parseMemberFilter(query url.Values, limit int) (memberFilter, error) {
 	return f, err
 }
 
-func parseTags(texts []string) (map[string]string, error) {
-	tags := make(map[string]string)
-	for _, text := range texts {
-		key, expression, ok := strings.Cut(text, "=")
-		if !ok || key == "" {
-			return nil, badRequest("invalid tag filter %q: want KEY=EXPRESSION, for example tag=role=web", text)
-		}
-		if _, repeated := tags[key]; repeated {
-			return nil, badRequest("two filters for the tag %q: use one expression, for example tag=role=(web|db)", key)
-		}
-		tags[key] = expression
-	}
-	return tags, nil
-}
-
 // apply returns the entries that match.
 func (f memberFilter) apply(ctx context.Context, from snapshot) ([]*entry, error) {
 	if err := checkStatus(ctx, f.status); err != nil {
 		return nil, err
 	}
-	members, err := rpc.MatchMembers(ctx, from.Members, f.name, f.status, f.tags)
+	var a anchorer
+	tags, err := a.anchorTags(f.tags)
+	name := f.name
+	if err == nil && name != "" {
+		name, err = a.anchor(name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	members, err := rpc.MatchMembers(ctx, from.Members, name, f.status, tags)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()

@@ -96,17 +96,11 @@ func (s *Server) collectQuery(w http.ResponseWriter, r *http.Request, q rpc.Answ
 		}
 	}
 	tail := `,"seconds":` + string(encode(time.Since(start).Seconds()))
-	if truncated || hasDropped(q) {
+	if truncated || q.Dropped() > 0 {
 		tail += `,"truncated":true`
 	}
 	head := `{"acks":[` + strings.TrimSuffix(string(acks), ",") + `],"responses":`
 	return s.sendTexts(w, r, head, tail+"}", responses)
-}
-
-// hasDropped reports whether the agent has dropped replies, because they were not read in time.
-func hasDropped(q rpc.Answers) bool {
-	counted, ok := q.(interface{ Dropped() uint64 })
-	return ok && counted.Dropped() > 0
 }
 
 func streamQuery(out *eventWriter, r *http.Request, q rpc.Answers, start time.Time) {
@@ -126,7 +120,7 @@ func streamQuery(out *eventWriter, r *http.Request, q rpc.Answers, start time.Ti
 			out.raw(": \n\n")
 		case errors.Is(err, io.EOF):
 			done := map[string]any{"event": "done", "acks": acks, "responses": responses, "seconds": time.Since(start).Seconds()}
-			if hasDropped(q) {
+			if q.Dropped() > 0 {
 				done["truncated"] = true
 			}
 			out.message("", encode(done))
@@ -151,10 +145,8 @@ func (s *Server) queryParams(r *http.Request) (p agent.QueryParams, err error) {
 	if p.Tags, err = parseTags(query["tag"]); err != nil {
 		return p, err
 	}
-	for key, expression := range p.Tags {
-		if expression == "" { // it would select all members
-			return p, badRequest("the filter for the tag %q has no value: to select members without this tag, write ^$", key)
-		}
+	if p.Tags, err = new(anchorer).anchorTags(p.Tags); err != nil {
+		return p, err
 	}
 	if p.Ack, err = isTrue(r, "ack"); err != nil {
 		return p, err

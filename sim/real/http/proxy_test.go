@@ -135,7 +135,8 @@ func TestHAProxyFollowsTheReadinessOfTheAgent(t *testing.T) {
 	fronts := make(map[string]string)
 	for _, check := range []string{"/readyz", "GET /readyz", "HEAD /readyz"} {
 		fronts[check] = startProxy(t, "haproxy", network, fmt.Sprintf(
-			"backend serf\n  option httpchk %s\n  timeout check 60s\n  server agent %s.1:7380 check inter 500ms", check, network))
+			"backend serf\n  option httpchk %s\n  http-check expect status 200\n  timeout check 60s\n"+
+				"  server agent %s.1:7380 check inter 500ms", check, network))
 	}
 	// The agent serves its page in any state, so status 503 comes from HAProxy.
 	follows := func(state, want string) {
