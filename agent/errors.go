@@ -22,8 +22,8 @@ var (
 	// ErrNameConflict is returned by [Agent.Err] if another member uses the same name and won the
 	// vote.
 	ErrNameConflict = errors.New("agent: lost name conflict")
-	// ErrResponseTooLarge is returned by [Query.All] if a member tried to send a response of more
-	// than 64 KiB.
+	// ErrResponseTooLarge is returned by [Query.Next] and [Query.All] if a member tried to send a
+	// response of more than 64 KiB.
 	ErrResponseTooLarge = errors.New("agent: response too large")
 	// ErrStateTooLarge is reported to [Config.OnStateError] if the state is longer than
 	// [StateBytesMax].

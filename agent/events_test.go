@@ -196,6 +196,9 @@ func TestQueryIsRespondedToOnceAndInTime(t *testing.T) {
 		if err := agents[0].Respond(t.Context(), id, nil); !errors.Is(err, eventbus.ErrDeadline) && !errors.Is(err, eventbus.ErrQueryUnknown) {
 			t.Errorf("a late response: %v", err)
 		}
+		if _, err := q.Next(t.Context()); !errors.Is(err, ErrResponseTooLarge) {
+			t.Errorf("before the shorter response: %v", err)
+		}
 		if x, err := q.Next(t.Context()); string(x.Payload) != "one" || err != nil {
 			t.Errorf("answer %q, %v", x.Payload, err)
 		}

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"serf/agent/internal/force"
 	"serf/agent/internal/keystore"
 	"serf/agent/internal/logtext"
 	"serf/agent/journal"
@@ -29,7 +28,7 @@ var notWritten = sync.OnceValue(func() *regexp.Regexp {
 
 // installWhereUnknown installs the next primary key unless all responses in rings show it. It
 // returns a result and an error if a member may still lack the key.
-func installWhereUnknown(ctx context.Context, a *Agent, key []byte, rings keystore.Rings) (*KeyResult, error) {
+func installWhereUnknown(ctx context.Context, a *Agent, key []byte, rings keystore.Rings, force bool) (*KeyResult, error) {
 	text, allHaveIt := base64.StdEncoding.EncodeToString(key), true
 	for _, ring := range rings {
 		allHaveIt = allHaveIt && slices.Contains(ring.Keys, text)
@@ -43,7 +42,7 @@ func installWhereUnknown(ctx context.Context, a *Agent, key []byte, rings keysto
 	if done.Keys == nil {
 		return nil, err
 	}
-	if force.Is(ctx) {
+	if force {
 		return nil, nil
 	}
 	return judgeInstallation(done.Keys)

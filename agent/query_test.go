@@ -145,9 +145,11 @@ func TestTooLargeResponseIsReportedToBothSides(t *testing.T) {
 			t.Errorf("the responding member gets %v, want %v", err, eventbus.ErrTooLarge)
 		}
 
-		// Programs that read with Next get responses and acks only.
 		if q, err = a.Query(t.Context(), QueryParams{Name: "next", Nodes: []string{b.Name()}}); err != nil {
 			t.Fatal(err)
+		}
+		if r, err := q.Next(t.Context()); r.From != b.Name() || !errors.Is(err, ErrResponseTooLarge) {
+			t.Errorf("Next: %+v, %v, want %v", r, err, ErrResponseTooLarge)
 		}
 		if r, err := q.Next(t.Context()); err != io.EOF {
 			t.Errorf("Next: %+v, %v, want %v", r, err, io.EOF)

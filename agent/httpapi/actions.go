@@ -128,7 +128,7 @@ func (s *Server) isLost(name string) bool {
 }
 
 func (s *Server) tags(w http.ResponseWriter, _ *http.Request) error {
-	return writeJSON(w, validTags(s.cfg.Tags()))
+	return writeJSON(w, validTags(s.cfg.Agent.Tags()))
 }
 
 // decodeTags reads a JSON object with strings and null.
@@ -177,7 +177,7 @@ func (s *Server) putTags(w http.ResponseWriter, r *http.Request) error {
 		}
 		tags[key] = *value
 	}
-	old := slices.Collect(maps.Keys(s.cfg.Tags()))
+	old := slices.Collect(maps.Keys(s.cfg.Agent.Tags()))
 	if err := s.cfg.Backend.UpdateTags(r.Context(), tags, old); err != nil {
 		return agentError(err)
 	}
@@ -197,14 +197,7 @@ func (s *Server) join(w http.ResponseWriter, r *http.Request) error {
 		return badRequest(`no addresses: want {"addresses":["10.0.0.2"]}`)
 	}
 	s.log(r, "join of %d addresses requested", len(request.Addresses))
-	var n int
-	var failures []error
-	var err error
-	if s.cfg.Join != nil {
-		n, failures, err = s.cfg.Join(r.Context(), request.Addresses, request.Replay)
-	} else {
-		n, err = s.cfg.Backend.Join(r.Context(), request.Addresses, request.Replay)
-	}
+	n, failures, err := s.cfg.Agent.JoinEach(r.Context(), request.Addresses, request.Replay)
 	var failed *agent.JoinError
 	if errors.As(err, &failed) {
 		p := fail(http.StatusBadGateway, "join_failed", "none of the addresses responded")

@@ -86,6 +86,7 @@ func (f *fakeAgent) Changed(ctx context.Context, since *membership.View) (*membe
 func (f *fakeAgent) RatedView() agent.RatedView                  { return agent.RatedView{View: f.View()} }
 func (f *fakeAgent) LastFailure(string) (agent.Failure, bool)    { return agent.Failure{}, false }
 func (f *fakeAgent) Name() string                                { return f.View().Local.Name }
+func (f *fakeAgent) Tags() map[string]string                     { return f.View().Local.Tags }
 func (f *fakeAgent) Keyring() *envelope.Keyring                  { return nil }
 func (f *fakeAgent) Encryption() agent.Encryption                { return agent.Encryption{Cipher: "none"} }
 func (f *fakeAgent) EachErrorCounter(yield func(string, uint64)) { yield("packets_bad", 0) }
@@ -182,13 +183,13 @@ func (f *fakeAgent) ListKeys(context.Context) (*agent.KeyResult, error) {
 	}, nil
 }
 
-func (f *fakeAgent) InstallKey(context.Context, string) (*agent.KeyResult, error) {
+func (f *fakeAgent) InstallKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
 	return f.ListKeys(context.Background())
 }
-func (f *fakeAgent) UseKey(context.Context, string) (*agent.KeyResult, error) {
+func (f *fakeAgent) UseKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
 	return f.ListKeys(context.Background())
 }
-func (f *fakeAgent) RemoveKey(context.Context, string) (*agent.KeyResult, error) {
+func (f *fakeAgent) RemoveKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
 	return f.ListKeys(context.Background())
 }
 
@@ -210,7 +211,8 @@ func (q *fakeQuery) Next(context.Context) (agent.Reply, error) {
 	return a, nil
 }
 
-func (q *fakeQuery) Close() {}
+func (q *fakeQuery) Dropped() uint64 { return 0 }
+func (q *fakeQuery) Close()          {}
 
 // fakeDoctor finds one problem. With many peers, another run is in progress.
 type fakeDoctor struct{}
@@ -262,7 +264,7 @@ func listen(t testing.TB, addr string) net.Listener {
 func serveListener(t testing.TB, f *fakeAgent, ln net.Listener, change ...func(*Config)) *Server {
 	t.Helper()
 	cfg := Config{
-		Agent: f, Backend: f, Join: f.JoinEach, Doctor: fakeDoctor{}, Version: "1.2.3",
+		Agent: f, Backend: f, Doctor: fakeDoctor{}, Version: "1.2.3",
 		Ready: func() error { return nil }, OperatorToken: operatorToken,
 		Anonymous: Anonymous{Socket: auth.Operator, Local: auth.Read, Remote: auth.Metrics},
 	}

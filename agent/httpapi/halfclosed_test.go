@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/agent"
 	"serf/agent/auth"
@@ -24,6 +25,7 @@ func requestHalfClosed(t *testing.T, url, request, body, accept string) (*http.R
 	conn, err := net.Dial("tcp", host)
 	testutil.Require(t, err)
 	defer conn.Close()
+	testutil.Require(t, conn.SetDeadline(time.Now().Add(testutil.HangTimeout)))
 	_, err = fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\nAccept: %s\r\n"+
 		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
 		request, host, operatorToken, accept, len(body), body)
@@ -63,7 +65,7 @@ func blockKeyChanges(t *testing.T) *agent.Agent {
 	_, err := a.Join(t.Context(), []string{b.LocalAddr().String()}, false)
 	testutil.Require(t, err)
 	testutil.Require(t, b.Shutdown())
-	go func() { _, _ = a.InstallKey(agent.ForceKeys(context.Background()), keyB) }()
+	go func() { _, _ = a.InstallKey(context.Background(), keyB, agent.ForceKeys()) }()
 	testutil.Eventually(t, "the change has begun", func() bool { return a.Keyring().Len() == 2 })
 	return a
 }
@@ -84,6 +86,7 @@ func TestQueuedKeyChangeOfAClosedRPCClientIsNotStarted(t *testing.T) {
 	conn, err := net.Dial("tcp", ln.Addr().String())
 	testutil.Require(t, err)
 	defer conn.Close()
+	testutil.Require(t, conn.SetDeadline(time.Now().Add(testutil.HangTimeout)))
 	_, err = io.WriteString(conn, "\x82\xa7Command\xa9handshake\xa3Seq\x01\x81\xa7Version\x01"+
 		"\x82\xa7Command\xa7use-key\xa3Seq\x02\x81\xa3Key\xb8"+keyB)
 	testutil.Require(t, err)

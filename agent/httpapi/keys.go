@@ -12,7 +12,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/control"
-	"serf/agent/internal/hangup"
+	"serf/agent/internal/keyop"
 	"serf/agent/rpc"
 	"serf/eventbus"
 )
@@ -58,24 +58,14 @@ func fingerprint(key string) string {
 	return hex.EncodeToString(hash[:8])
 }
 
-// keyContext returns the context for the key operation of a request.
-func keyContext(r *http.Request) (context.Context, error) {
-	force, err := isTrue(r, "force")
-	if force {
-		return agent.ForceKeys(r.Context()), nil
-	}
-	return r.Context(), err
-}
-
 func (s *Server) keys(w http.ResponseWriter, r *http.Request) error {
-	ctx, err := keyContext(r)
-	if err != nil {
+	if _, err := isTrue(r, "force"); err != nil { // a list needs no force
 		return err
 	}
 	if err := s.responds(r.Context()); err != nil {
 		return agentError(err)
 	}
-	result, err := s.cfg.Backend.ListKeys(ctx)
+	result, err := s.cfg.Backend.ListKeys(r.Context())
 	if result == nil {
 		return agentError(err)
 	}
@@ -115,9 +105,9 @@ func (s *Server) reportKeys(w http.ResponseWriter, result *agent.KeyResult, keys
 }
 
 // changeKey returns a handler for a key operation.
-func changeKey(change func(rpc.Backend, context.Context, string) (*agent.KeyResult, error)) func(*Server, http.ResponseWriter, *http.Request) error {
+func changeKey(change func(rpc.Backend, context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error)) func(*Server, http.ResponseWriter, *http.Request) error {
 	return func(s *Server, w http.ResponseWriter, r *http.Request) error {
-		ctx, err := keyContext(r)
+		force, err := isTrue(r, "force")
 		if err != nil {
 			return err
 		}
@@ -143,8 +133,9 @@ func changeKey(change func(rpc.Backend, context.Context, string) (*agent.KeyResu
 			return badRequest("want a key in base64, or the fingerprint of a key that this agent has")
 		}
 		s.log(r, "change of key %s requested", fingerprint(request.Key))
-		result, err := change(s.cfg.Backend, hangup.With(ctx, admittedOf(r).input.Done()), request.Key)
-		if errors.Is(err, hangup.ErrNotStarted) {
+		options := keyop.With(keyop.Options{Force: force, InputEnded: admittedOf(r).input.Done()})
+		result, err := change(s.cfg.Backend, r.Context(), request.Key, options)
+		if errors.Is(err, keyop.ErrNotStarted) {
 			return halfClosed(err.Error())
 		}
 		if result == nil {

@@ -191,11 +191,14 @@ func TestDifferentFiltersDoNotShareAResult(t *testing.T) {
 	}
 }
 
+// failingService is an agent whose tags differ from those that it announces.
+type failingService struct{ *fakeAgent }
+
+func (failingService) Tags() map[string]string { return map[string]string{"port_http": "80"} }
+
 func TestServiceThatIsDownKeepsItsTargetAndTag(t *testing.T) {
 	f := newFake(newMember("web1", eventbus.StatusAlive, "down_http", "80"))
-	url := serve(t, f, func(c *Config) {
-		c.Tags = func() map[string]string { return map[string]string{"port_http": "80"} }
-	})
+	url := serve(t, f, func(c *Config) { c.Agent = failingService{f} })
 	for path, want := range map[string]string{
 		"/v1/targets?service=http": `:80"]`, "/v1/tags": `{"port_http":"80"}`, "/v1/members": `{"down_http":"80"}`,
 	} {

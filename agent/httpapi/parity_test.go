@@ -68,7 +68,7 @@ func serveBoth(t *testing.T, a *agent.Agent, role auth.Role) listeners {
 		t.Fatal(err)
 	}
 	server := rpc.NewServer(rpc.ForAgent(a), rpc.ServerConfig{
-		Tokens: tokens, Doctor: brokenDoctor{}, RatedView: a.RatedView, RecentEvents: a.RecentEvents,
+		Tokens: tokens, Doctor: brokenDoctor{},
 		LoginTimeout: testutil.HangTimeout, WriteTimeout: testutil.HangTimeout,
 	})
 	ln := listen(t, "127.0.0.1:0")
@@ -80,7 +80,7 @@ func serveBoth(t *testing.T, a *agent.Agent, role auth.Role) listeners {
 	}
 	t.Cleanup(func() { _ = client.Close() })
 	return listeners{client, serve(t, nil, func(c *Config) {
-		c.Agent, c.Backend, c.Join, c.Doctor = a, rpc.ForAgent(a), a.JoinEach, brokenDoctor{}
+		c.Agent, c.Backend, c.Doctor = a, rpc.ForAgent(a), brokenDoctor{}
 		c.Tokens, c.OperatorToken = tokens, ""
 	})}
 }
@@ -113,7 +113,7 @@ func TestFailuresAreTheSameOverRPCAndHTTP(t *testing.T) {
 		"low role":   serveBoth(t, healthy, auth.Metrics),
 	}
 	type call func(*rpc.Client) error
-	key := func(change func(*rpc.Client, context.Context, string) (rpc.KeyResult, error), text string) call {
+	key := func(change func(*rpc.Client, context.Context, string, ...agent.KeyOption) (rpc.KeyResult, error), text string) call {
 		return func(c *rpc.Client) error { return second(change(c, ctx, text)) }
 	}
 	event := func(payload string) call {

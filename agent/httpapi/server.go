@@ -32,6 +32,8 @@ type Agent interface {
 	RatedView() agent.RatedView
 	Changed(ctx context.Context, since *membership.View) (*membership.View, error)
 	LastFailure(member string) (agent.Failure, bool)
+	Tags() map[string]string
+	JoinEach(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error)
 	Keyring() *envelope.Keyring
 	Encryption() agent.Encryption
 	EachErrorCounter(yield func(name string, n uint64))
@@ -46,11 +48,6 @@ type Config struct {
 	// Backend executes requests. After its Leave has returned, the process continues long enough to
 	// send the response.
 	Backend rpc.Backend
-	// Join is agent.Agent.JoinEach. If it is nil, Backend.Join is used, which reports addresses
-	// that do not respond only if none does.
-	Join func(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error)
-	// Tags is agent.Agent.Tags. If it is nil, the announced tags are used.
-	Tags func() map[string]string
 	// Handlers is handler.Handlers.Status; nil means that there are no event handlers.
 	Handlers func() []handlerstatus.Status
 	// OnRefusal is called before a strict request fails because the view is doubtful, usually
@@ -120,9 +117,6 @@ func New(cfg Config) *Server {
 	s.logs = places{make(chan struct{}, logsMax), "log streams", &s.counters.streamsRefused}
 	s.waits = places{make(chan struct{}, waitsMax), "waiting requests", &s.counters.waitsRefused}
 	s.queries = places{make(chan struct{}, queriesMax), "queries", &s.counters.waitsRefused}
-	if s.cfg.Tags == nil {
-		s.cfg.Tags = func() map[string]string { return cfg.Agent.View().Local.Tags }
-	}
 	s.gate = control.Gate{OperatorToken: cfg.OperatorToken, Tokens: cfg.Tokens, Limiter: cmp.Or(cfg.Limiter, new(auth.Limiter))}
 	s.http = http.Server{
 		Handler:           s.handler(),

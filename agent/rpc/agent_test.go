@@ -29,7 +29,7 @@ func startAgent(t *testing.T) *agent.Agent {
 // The test calls all methods of a client that work without other members.
 func TestClientCallsRunningAgent(t *testing.T) {
 	a := startAgent(t)
-	_, addr := startServer(t, ForAgent(a), ServerConfig{RecentEvents: a.RecentEvents})
+	_, addr := startServer(t, ForAgent(a), ServerConfig{})
 	c := dialClient(t, addr, "")
 	ctx := t.Context()
 	s, err := c.Stream(ctx, "user,query,member-update")

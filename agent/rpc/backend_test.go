@@ -22,6 +22,7 @@ type fakeBackend struct {
 	query      func(p eventbus.QueryParams) (Answers, error)
 	respond    func(id eventbus.QueryID, payload []byte) error
 	keys       func(command, key string) (*agent.KeyResult, error)
+	failure    func(member string) (agent.Failure, bool)
 	coordinate func(name string) (coordinate.Coordinate, bool)
 
 	mu          sync.Mutex
@@ -32,6 +33,19 @@ var _ Backend = (*fakeBackend)(nil)
 
 func (f *fakeBackend) Members() []*eventbus.Member         { return f.members }
 func (f *fakeBackend) Stats() map[string]map[string]string { return f.stats }
+
+func (f *fakeBackend) RecentEvents() []agent.RecentEvent { return nil }
+
+func (f *fakeBackend) RatedView() agent.RatedView {
+	return agent.RatedView{View: &agent.View{Members: f.members}}
+}
+
+func (f *fakeBackend) LastFailure(member string) (agent.Failure, bool) {
+	if f.failure == nil {
+		return agent.Failure{}, false
+	}
+	return f.failure(member)
+}
 
 func (f *fakeBackend) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
 	if f.join == nil {
@@ -89,15 +103,15 @@ func (f *fakeBackend) key(command, key string) (*agent.KeyResult, error) {
 	return f.keys(command, key)
 }
 
-func (f *fakeBackend) InstallKey(_ context.Context, key string) (*agent.KeyResult, error) {
+func (f *fakeBackend) InstallKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
 	return f.key("install-key", key)
 }
 
-func (f *fakeBackend) UseKey(_ context.Context, key string) (*agent.KeyResult, error) {
+func (f *fakeBackend) UseKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
 	return f.key("use-key", key)
 }
 
-func (f *fakeBackend) RemoveKey(_ context.Context, key string) (*agent.KeyResult, error) {
+func (f *fakeBackend) RemoveKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
 	return f.key("remove-key", key)
 }
 
@@ -211,5 +225,7 @@ func (f *fakeAnswers) Next(ctx context.Context) (agent.Reply, error) {
 		return agent.Reply{}, ctx.Err()
 	}
 }
+
+func (f *fakeAnswers) Dropped() uint64 { return 0 }
 
 func (f *fakeAnswers) Close() { f.once.Do(func() { close(f.closed) }) }

@@ -23,7 +23,7 @@ type failureRecord struct {
 func (c *conn) runFailures(seq uint64) error {
 	var list []agent.Failure
 	for _, m := range c.server.backend.Members() {
-		if f, ok := c.server.cfg.LastFailure(m.Name); ok {
+		if f, ok := c.server.backend.LastFailure(m.Name); ok {
 			list = append(list, f)
 		}
 	}
@@ -37,8 +37,8 @@ func (c *conn) runFailures(seq uint64) error {
 }
 
 // Failures returns the result of [agent.Agent.LastFailure] for each member that has one, sorted by
-// name. Some of these members may have returned since. It returns a *RemoteError if the agent does
-// not record failures; such an agent also closes the connection.
+// name. Some of these members may have returned since. HashiCorp Serf rejects it as an unsupported
+// command and closes the connection.
 func (c *Client) Failures(ctx context.Context) ([]agent.Failure, error) {
 	reply, err := fetch[failuresReply](ctx, c, request{command: "failures"})
 	if err != nil {

@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -15,10 +14,10 @@ func TestFailuresAreListed(t *testing.T) {
 	for i := range 5000 {
 		backend.members = append(backend.members, &eventbus.Member{Name: fmt.Sprint("n", i)})
 	}
-	failure := func(member string) (agent.Failure, bool) {
+	backend.failure = func(member string) (agent.Failure, bool) {
 		return agent.Failure{Member: member, Time: at, Cause: agent.CauseStopped, Detail: "refused", Reporter: "\xff"}, member != "n0"
 	}
-	_, addr := startServer(t, backend, ServerConfig{LastFailure: failure})
+	_, addr := startServer(t, backend, ServerConfig{})
 	list, err := dialClient(t, addr, "").Failures(t.Context())
 	if err != nil || len(list) != 4999 {
 		t.Fatalf("got %d failures and %v, want 4999", len(list), err)
@@ -28,12 +27,7 @@ func TestFailuresAreListed(t *testing.T) {
 		t.Errorf("got the time %v, want %v", got.Time, at)
 	}
 	got.Time = at
-	if want, _ := failure("n1"); got != want {
+	if want, _ := backend.failure("n1"); got != want {
 		t.Errorf("got %#v, want %#v", got, want)
-	}
-
-	_, addr = startServer(t, backend, ServerConfig{})
-	if _, err := dialClient(t, addr, "").Failures(t.Context()); !errors.As(err, new(*RemoteError)) {
-		t.Errorf("agent without failures: got %v, want a RemoteError", err)
 	}
 }

@@ -7,11 +7,11 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/control"
-	"serf/agent/internal/hangup"
+	"serf/agent/internal/keyop"
 )
 
 // changeKey returns the handler of install-key, use-key or remove-key.
-func changeKey(change func(Backend, context.Context, string) (*agent.KeyResult, error)) handler {
+func changeKey(change func(Backend, context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error)) handler {
 	return handler{body: true, run: func(c *conn, h requestHeader, body []byte) error {
 		q, err := decodeRequest[keyRequest](h.Command, body)
 		if err != nil {
@@ -20,21 +20,15 @@ func changeKey(change func(Backend, context.Context, string) (*agent.KeyResult, 
 		if _, err := base64.StdEncoding.DecodeString(q.Key); err != nil {
 			return c.replyKeys(h.Seq, nil, err, false)
 		}
-		result, err := change(c.server.backend, hangup.With(c.keyContext(h), c.inputEnded), q.Key)
+		options := keyop.With(keyop.Options{Force: h.Force, InputEnded: c.inputEnded})
+		result, err := change(c.server.backend, c.ctx, q.Key, options)
 		return c.replyKeys(h.Seq, result, err, false)
 	}}
 }
 
-func (c *conn) runListKeys(h requestHeader, _ []byte) error {
-	result, err := c.server.backend.ListKeys(c.keyContext(h))
-	return c.replyKeys(h.Seq, result, err, true)
-}
-
-func (c *conn) keyContext(h requestHeader) context.Context {
-	if h.Force {
-		return agent.ForceKeys(c.ctx)
-	}
-	return c.ctx
+func (c *conn) runListKeys(seq uint64) error {
+	result, err := c.server.backend.ListKeys(c.ctx)
+	return c.replyKeys(seq, result, err, true)
 }
 
 // replyKeys sends result, which may be nil. list adds the keys.
@@ -56,9 +50,7 @@ func (c *conn) replyKeys(seq uint64, result *agent.KeyResult, err error, list bo
 		reply.Keys = emptyIfNil(result.Keys)
 		reply.PrimaryKeys = maps.Clone(result.PrimaryKeys)
 		delete(reply.PrimaryKeys, "") // members that do not report it
-		if rated := c.server.cfg.RatedView; rated != nil {
-			reply.Doubt = errorText(control.Doubt(rated(), 0))
-		}
+		reply.Doubt = errorText(control.Doubt(c.server.backend.RatedView(), 0))
 	}
 	return c.replyBody(seq, errorText(err), reply)
 }

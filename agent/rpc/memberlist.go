@@ -23,7 +23,7 @@ func (c *conn) runMembersFiltered(seq uint64, q filterRequest) error {
 // runMembersStrict is like runMembersFiltered, but fails instead of sending a doubtful list. It is
 // a command of its own, because agents ignore fields that they do not know.
 func (c *conn) runMembersStrict(seq uint64, q filterRequest) error {
-	return c.filterMembers(seq, q, c.server.cfg.RatedView)
+	return c.filterMembers(seq, q, c.server.backend.RatedView)
 }
 
 func (c *conn) filterMembers(seq uint64, q filterRequest, current func() agent.RatedView) error {

@@ -20,7 +20,7 @@ type recentReply struct{ Events []RecentEvent }
 // runRecentEvents sends the latest user events and queries, oldest first. HashiCorp Serf does not
 // know this command.
 func (c *conn) runRecentEvents(seq uint64) error {
-	events := c.server.cfg.RecentEvents()
+	events := c.server.backend.RecentEvents()
 	return c.replyWith(seq, "", func(p *chunkWriter) {
 		p.buf = msgpack.AppendStr8String(msgpack.AppendMap(p.buf, 1), "Events")
 		p.buf = msgpack.AppendArray(p.buf, len(events))
@@ -35,7 +35,7 @@ func (c *conn) runRecentEvents(seq uint64) error {
 }
 
 // RecentEvents returns the latest user events and queries that the agent has delivered, oldest
-// first. It returns a *RemoteError if the agent does not keep them.
+// first. HashiCorp Serf rejects it as an unsupported command and closes the connection.
 func (c *Client) RecentEvents(ctx context.Context) ([]RecentEvent, error) {
 	reply, err := fetch[recentReply](ctx, c, request{command: "recent-events"})
 	return reply.Events, err

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"testing"
 
-	"serf/agent"
 	"serf/agent/auth"
 	"serf/agent/doctor"
 	"serf/agent/journal"
@@ -95,9 +94,7 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 	for role := auth.Read; role <= auth.Operator; role++ {
 		_, addr := startServer(t, &fakeBackend{}, ServerConfig{Tokens: tokenWithRole(t, role-1), Doctor: new(doctor.Doctor),
 			RelayRun:         func(context.Context, string, []byte) []byte { return nil },
-			TakeRenderReport: func(context.Context, RenderClient, RenderReport) error { return nil },
-			LastFailure:      func(string) (agent.Failure, bool) { return agent.Failure{}, false },
-			RecentEvents:     func() []agent.RecentEvent { return nil }, RatedView: func() agent.RatedView { return agent.RatedView{} }})
+			TakeRenderReport: func(context.Context, RenderClient, RenderReport) error { return nil }})
 		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken, Timeout: hangTimeout})
 		if err != nil {
 			t.Fatal(err)

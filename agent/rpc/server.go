@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"serf/agent"
 	"serf/agent/auth"
 	"serf/agent/internal/control"
 	"serf/agent/journal"
@@ -50,15 +49,6 @@ type ServerConfig struct {
 	Left func(err error)
 	// Doctor executes the command doctor; nil means that it is not supported.
 	Doctor Doctor
-	// RecentEvents returns the user events and queries for the command recent-events, usually those
-	// of [agent.Agent.RecentEvents]; nil means that it is not supported.
-	RecentEvents func() []agent.RecentEvent
-	// LastFailure returns the failure of a member for the command failures, usually
-	// [agent.Agent.LastFailure]; nil means that it is not supported.
-	LastFailure func(member string) (agent.Failure, bool)
-	// RatedView returns the view for the command members-strict and the group "view" of the stats,
-	// usually [agent.Agent.RatedView]; nil means that they are not supported.
-	RatedView func() agent.RatedView
 	// OnRefusal is called before members-strict fails because the view is doubtful, usually
 	// handler.Handlers.NoteRefusal. Calls may be concurrent. It may be nil.
 	OnRefusal func()
@@ -164,25 +154,6 @@ func NewServer(backend Backend, cfg ServerConfig) *Server {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
-}
-
-// supports reports false for a command that needs a missing part of the configuration.
-func (s *Server) supports(command string) bool {
-	switch command {
-	case "doctor":
-		return s.cfg.Doctor != nil
-	case "recent-events":
-		return s.cfg.RecentEvents != nil
-	case "failures":
-		return s.cfg.LastFailure != nil
-	case "relay-run":
-		return s.cfg.RelayRun != nil
-	case "report-render":
-		return s.cfg.TakeRenderReport != nil
-	case "members-strict":
-		return s.cfg.RatedView != nil
-	}
-	return true
 }
 
 // overloaded counts and logs an error of s.load, and returns its text.

@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-
-	"serf/agent/internal/control"
 )
 
 // counters count rejected clients and requests, and dropped records, of all clients of a server.
@@ -94,13 +92,6 @@ func (s *Server) Stats() map[string]map[string]string {
 	all := make(map[string]map[string]string)
 	maps.Copy(all, s.backend.Stats())
 	all["rpc"] = own
-	if s.cfg.RatedView != nil {
-		view := s.cfg.RatedView()
-		all["view"] = map[string]string{"state": view.Quality.String(), "missing_members": strconv.Itoa(len(view.Missing))}
-		if len(view.Missing) > 0 {
-			all["view"]["missing_names"] = control.MissingNames(view)
-		}
-	}
 	if len(clients) > 0 {
 		all["rpc_clients"] = clients
 	}

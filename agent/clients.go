@@ -1,0 +1,74 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"serf/agent/internal/views"
+	"serf/eventbus"
+)
+
+// ForClients is an agent that acts for the clients of a listener. Unlike a program that calls
+// [Agent.Join], such a client cannot know whether the agent has joined. For up to 2 s after the
+// start, its requests therefore wait for the first attempt to join.
+type ForClients struct{ *Agent }
+
+// UserEvent is like [Agent.UserEvent], but waits for the first attempt to join. It returns
+// [ErrClosed] if the agent stops meanwhile.
+func (a ForClients) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
+	next, err := a.firstJoin.Wait(ctx)
+	defer next()
+	if err != nil {
+		return err
+	}
+	return a.Agent.UserEvent(ctx, name, payload, coalesce)
+}
+
+// Query is like [Agent.Query], but waits like [ForClients.UserEvent]. A ping does not wait, and
+// also works with a doubtful view, which the listener must report to its client.
+func (a ForClients) Query(ctx context.Context, p QueryParams) (*Query, error) {
+	// "serf reachability" compares the acks with the members that it has read before its ping.
+	if p.Name != eventbus.QueryPing {
+		next, err := a.firstJoin.Wait(ctx)
+		defer next()
+		if err != nil {
+			return nil, err
+		}
+	}
+	return a.sendQuery(ctx, p)
+}
+
+// ForceLeave is like [Agent.ForceLeave]. Instead of waiting for the first attempt to join, it
+// returns [ErrDoubtfulView] unless the snapshot names the member.
+func (a ForClients) ForceLeave(ctx context.Context, node string, prune bool) error {
+	isEarly := a.isJoining() && a.firstJoin.Holds()
+	if isEarly && !slices.Contains(a.former, node) {
+		// The request would succeed without any effect, here or in the cluster.
+		return doubtfulViewError(errors.New("it is still joining; try again in a few seconds"))
+	}
+	err := a.Agent.ForceLeave(ctx, node, prune)
+	if err == nil && isEarly {
+		go a.repeatForceLeave(node, prune)
+	}
+	return err
+}
+
+// repeatForceLeave announces a force-leave of a member of the snapshot after the first attempt to
+// join. The request cannot fail instead, because the survivor of a cluster of two needs it.
+func (a *Agent) repeatForceLeave(node string, prune bool) {
+	next, err := a.firstJoin.Wait(a.ctx)
+	defer next()
+	if err != nil {
+		return
+	}
+	// An error is covered by the warning of ForceLeave.
+	_, _ = a.do(a.ctx, command{run: func(l *loop, now time.Time) error {
+		if views.IsPresent(views.Find(l.cluster.View(), node)) {
+			return nil // a new host may have taken the name meanwhile
+		}
+		l.token++ // no command waits for it
+		return l.cluster.ForceLeave(now, l.token, node, prune)
+	}})
+}
