@@ -9,6 +9,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/auth"
+	"serf/sim/testutil"
 	"serf/transport/envelope"
 )
 
@@ -32,4 +33,23 @@ func TestKeysAreListedWithADoubtfulView(t *testing.T) {
 	if response.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("installation: got status %d and %s", response.StatusCode, text)
 	}
+}
+
+func TestForceReachesTheAgentOverBothListeners(t *testing.T) {
+	joining := func(c *agent.Config) { c.ExpectPeers, c.Cluster.QueryTimeoutMult = true, 1000 }
+	a := startMember(t, "a", "a", joining)
+	both := serveBoth(t, a, auth.Operator)
+	if _, err := both.client.InstallKey(t.Context(), keyB); err == nil {
+		t.Error("a doubtful agent installed the key without force")
+	}
+	_, err := both.client.InstallKey(t.Context(), keyB, agent.ForceKeys())
+	testutil.Require(t, err)
+	remove := func(query string) int {
+		response, _ := request(t, "POST", both.url+"/v1/keys/remove"+query, `{"key":"`+keyB+`"}`,
+			asOperator, "Content-Type: application/json")
+		return response.StatusCode
+	}
+	testutil.Want(t, "status without force", remove(""), http.StatusServiceUnavailable)
+	testutil.Want(t, "status with force", remove("?force"), http.StatusOK)
+	testutil.Want(t, "keys", a.Keyring().Len(), 1)
 }
