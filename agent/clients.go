@@ -13,22 +13,24 @@ import (
 // ForClients is an agent that acts for the clients of a listener. Unlike a program that calls
 // [Agent.Join], such a client cannot know whether the agent has joined. For up to 2 s after the
 // start, its requests therefore wait for the first attempt to join.
-type ForClients struct{ *Agent }
+type ForClients struct{ Agent *Agent }
 
 // UserEvent is like [Agent.UserEvent], but waits for the first attempt to join. It returns
 // [ErrClosed] if the agent stops meanwhile.
-func (a ForClients) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
+func (c ForClients) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
+	a := c.Agent
 	next, err := a.firstJoin.Wait(ctx)
 	defer next()
 	if err != nil {
 		return err
 	}
-	return a.Agent.UserEvent(ctx, name, payload, coalesce)
+	return a.UserEvent(ctx, name, payload, coalesce)
 }
 
 // Query is like [Agent.Query], but waits like [ForClients.UserEvent]. A ping does not wait, and
 // also works with a doubtful view, which the listener must report to its client.
-func (a ForClients) Query(ctx context.Context, p QueryParams) (*Query, error) {
+func (c ForClients) Query(ctx context.Context, p QueryParams) (*Query, error) {
+	a := c.Agent
 	// "serf reachability" compares the acks with the members that it has read before its ping.
 	if p.Name != eventbus.QueryPing {
 		next, err := a.firstJoin.Wait(ctx)
@@ -42,13 +44,14 @@ func (a ForClients) Query(ctx context.Context, p QueryParams) (*Query, error) {
 
 // ForceLeave is like [Agent.ForceLeave]. Instead of waiting for the first attempt to join, it
 // returns [ErrDoubtfulView] unless the snapshot names the member.
-func (a ForClients) ForceLeave(ctx context.Context, node string, prune bool) error {
+func (c ForClients) ForceLeave(ctx context.Context, node string, prune bool) error {
+	a := c.Agent
 	isEarly := a.isJoining() && a.firstJoin.Holds()
 	if isEarly && !slices.Contains(a.former, node) {
 		// The request would succeed without any effect, here or in the cluster.
 		return doubtfulViewError(errors.New("it is still joining; try again in a few seconds"))
 	}
-	err := a.Agent.ForceLeave(ctx, node, prune)
+	err := a.ForceLeave(ctx, node, prune)
 	if err == nil && isEarly {
 		go a.repeatForceLeave(node, prune)
 	}

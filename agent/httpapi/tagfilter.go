@@ -38,7 +38,7 @@ func parseTags(texts []string) (map[string]string, error) {
 type anchorer struct{ cost int }
 
 func (a *anchorer) anchor(expression string) (string, error) {
-	// The group would turn an invalid expression such as a)|(b into a valid one that is not anchored.
+	// The group would turn the invalid expression a)|(b into a valid one that is not anchored.
 	costMax := expressionsCostMax - a.cost
 	_, cost, err := eventbus.CompilePattern(expression, costMax)
 	if err != nil {
