@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net/netip"
 	"testing"
@@ -209,7 +210,7 @@ func BenchmarkCompoundOut(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		batch.Reset()
-		q.Take(&batch, 2, 1400-29-7, 10)
+		q.TakeFor(netip.AddrPort{}, &batch, 2, 1400-29-7, 10, broadcast.Selection{Below: math.MaxInt, Copies: 1})
 		x.seal(b, &batch, true)
 	}
 	b.ReportMetric(float64(batch.Len()), "messages")

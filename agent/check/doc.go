@@ -3,7 +3,7 @@
 //
 // A service is a tag such as port_http=80. While its check fails, the member announces this tag as
 // down_http=80. The tags that have been set, and the tags file, keep port_http. The tag
-// drain_http=REASON and [Monitor.Drain] announce the service as down whatever its check finds.
+// drain_http=REASON announces the service as down whatever its check finds.
 // So does the drain of "serf run", which also announces deploying_http=HANDLER.
 //
 // Start with [Parse] and [New]:

@@ -18,11 +18,11 @@ import (
 // noReason stands for an empty reason of a drain.
 const noReason = "no reason given"
 
-// drain is a call of Monitor.Drain, or the drain of a run.
+// drain is the drain of a run.
 type drain struct {
 	service string // empty: all
 	reason  string
-	handler string // of the run; empty for Monitor.Drain
+	handler string // of the run
 	since   time.Time
 }
 
@@ -35,16 +35,12 @@ type watch struct {
 // isIn reports whether s is the named service. The empty name stands for all services.
 func (s *service) isIn(name string) bool { return name == "" || name == s.check.name }
 
-// Drain announces all checked services as down, and returns when the agent has begun to gossip
-// that. reason appears in [Status.Drain]. The checks go on. After endDrain, each service is tested
-// immediately, and is announced as up when an attempt has passed and its check is up.
+// drain announces the services of d as down, and returns when the agent has begun to gossip that.
+// The checks go on. After endDrain, each service is tested immediately, and is announced as up when
+// an attempt has passed and its check is up.
 //
-// Drains can overlap. They exist only in memory, so a restart ends them. Call Drain after
+// Drains can overlap. They exist only in memory, so a restart ends them. Call drain after
 // [Monitor.Start]. It returns an error, and nothing stays drained, if the tags cannot be announced.
-func (m *Monitor) Drain(reason string) (endDrain func(), err error) {
-	return m.drain(&drain{reason: cmp.Or(reason, noReason)})
-}
-
 func (m *Monitor) drain(d *drain) (endDrain func(), err error) {
 	m.mu.Lock()
 	m.drains = append(m.drains, d)

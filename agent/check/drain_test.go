@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"strings"
@@ -13,6 +14,11 @@ import (
 )
 
 const deploying = "deploying_http=deploy down_http=80"
+
+// Drain drains all services for a reason, without a run.
+func (m *Monitor) Drain(reason string) (endDrain func(), err error) {
+	return m.drain(&drain{reason: cmp.Or(reason, noReason)})
+}
 
 func (f *fixture) deploy(service string) (release func()) {
 	release, err := f.monitor.ForRuns().Drain("deploy", service)

@@ -17,7 +17,7 @@ import (
 )
 
 // fakeBackend implements the agent side of the RPC interface with constant values. Methods that it
-// does not implement panic.
+// does not implement panic. It is served like HashiCorp Serf, unless a ratedBackend wraps it.
 type fakeBackend struct{ rpc.Backend }
 
 var _ rpc.Backend = fakeBackend{}
@@ -33,6 +33,8 @@ func (fakeBackend) Members() []*eventbus.Member {
 		{Name: "a\nb", Addr: netip.MustParseAddrPort("10.0.0.8:7946"), Status: eventbus.StatusLeaving, Versions: versions},
 	}
 }
+
+func (fakeBackend) RatedView() agent.RatedView { return agent.RatedView{View: new(agent.View)} }
 
 func (fakeBackend) Join(_ context.Context, addrs []string, _ bool) (int, error) {
 	return len(addrs), nil
@@ -82,7 +84,8 @@ func (a *fakeAnswers) Next(context.Context) (agent.Reply, error) {
 	return x, nil
 }
 
-func (*fakeAnswers) Close() {}
+func (*fakeAnswers) Dropped() uint64 { return 0 }
+func (*fakeAnswers) Close()          {}
 
 // Query returns a response of web1 with the payload of the query, and nothing for the query "none".
 // The ping of serf reachability is also acknowledged by the failed member.
@@ -119,13 +122,13 @@ func keyResult(key string) (*agent.KeyResult, error) {
 		errOneFailed
 }
 
-func (fakeBackend) InstallKey(_ context.Context, key string) (*agent.KeyResult, error) {
+func (fakeBackend) InstallKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
 	return keyResult(key)
 }
-func (fakeBackend) UseKey(_ context.Context, key string) (*agent.KeyResult, error) {
+func (fakeBackend) UseKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
 	return keyResult(key)
 }
-func (fakeBackend) RemoveKey(_ context.Context, key string) (*agent.KeyResult, error) {
+func (fakeBackend) RemoveKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
 	return keyResult(key)
 }
 func (fakeBackend) ListKeys(context.Context) (*agent.KeyResult, error) {
@@ -149,6 +152,9 @@ func startBackend(b rpc.Backend, cfg rpc.ServerConfig) (addr string, stop func()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", nil, err
+	}
+	if _, isRated := b.(ratedBackend); !isRated {
+		listener = hashiCorpListener{listener}
 	}
 	cfg.LoginTimeout, cfg.WriteTimeout = testTimeout, cmp.Or(cfg.WriteTimeout, testTimeout)
 	server := rpc.NewServer(b, cfg)

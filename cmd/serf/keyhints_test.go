@@ -11,18 +11,12 @@ import (
 	"serf/eventbus"
 )
 
-func withView(quality agent.ViewQuality, missing ...string) rpc.ServerConfig {
-	return rpc.ServerConfig{RatedView: func() agent.RatedView {
-		return agent.RatedView{View: new(agent.View), Quality: quality, Missing: missing}
-	}}
-}
-
 // A forced leave of the healthy members would let the rotation split the cluster.
 func TestDoubtfulAgentDoesNotAdviseAForcedLeave(t *testing.T) {
 	for _, quality := range []agent.ViewQuality{agent.ViewIsolated, agent.ViewRejected, agent.ViewJoining} {
 		// The view is doubtful from the start, or from one of the steps on.
 		for _, after := range []int{-1, 0, 1, 2} {
-			addr := serveBackend(t, &hostFailure{after: after}, withView(quality, "db"))
+			addr := serveBackend(t, withView(&hostFailure{after: after}, quality, "db"), rpc.ServerConfig{})
 			out, hints, status := runOn(addr, false, "keys", "-rotate="+keyForAll)
 			if status != 1 || !strings.Contains(out, "may not know all members: "+quality.String()) ||
 				strings.Contains(hints, "force-leave") || !strings.Contains(hints, "hint: add -force only if") {
@@ -34,7 +28,7 @@ func TestDoubtfulAgentDoesNotAdviseAForcedLeave(t *testing.T) {
 
 // The smaller side of a partition has no doubt.
 func TestAdviceOfAForcedLeaveHasItsCondition(t *testing.T) {
-	addr := serveBackend(t, &hostFailure{after: -1}, withView(agent.ViewJoined))
+	addr := serveBackend(t, withView(&hostFailure{after: -1}, agent.ViewJoined), rpc.ServerConfig{})
 	if _, hints, _ := runOn(addr, false, "keys", "-rotate="+keyForAll); !strings.Contains(hints, "only members that are gone for good") {
 		t.Errorf("got %q", hints)
 	}
@@ -78,15 +72,15 @@ func (b *stepResults) result(step string) (*agent.KeyResult, error) {
 
 func (b *stepResults) ListKeys(context.Context) (*agent.KeyResult, error) { return b.result("list") }
 
-func (b *stepResults) InstallKey(context.Context, string) (*agent.KeyResult, error) {
+func (b *stepResults) InstallKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
 	return b.result("install")
 }
 
-func (b *stepResults) UseKey(context.Context, string) (*agent.KeyResult, error) {
+func (b *stepResults) UseKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
 	return b.result("use")
 }
 
-func (b *stepResults) RemoveKey(context.Context, string) (*agent.KeyResult, error) {
+func (b *stepResults) RemoveKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
 	return b.result("remove")
 }
 
@@ -111,7 +105,7 @@ func TestStoppedRotationSaysWhatToDo(t *testing.T) {
 		{"silent member", "", results{"install": {NumResp: 2}}, "failed:  web3  no response", rival},
 		{"silent member, forced", "-force", results{"install": {NumResp: 2}, "list": {Keys: onlyNew}}, "may be locked out: web3\n", "serf members"},
 	} {
-		addr := serveBackend(t, &stepResults{results: tt.results}, withView(agent.ViewJoined))
+		addr := serveBackend(t, withView(&stepResults{results: tt.results}, agent.ViewJoined), rpc.ServerConfig{})
 		out, hints, status := runOn(addr, false, strings.Fields("keys "+tt.force+" -rotate="+keyForAll)...)
 		out += hints
 		if status != 1 || !strings.Contains(out, tt.want) || strings.Contains(out, tt.wantNot) {

@@ -24,15 +24,15 @@ func (b *keyResults) ListKeys(context.Context) (*agent.KeyResult, error) {
 	return &r, nil
 }
 
-func (b *keyResults) InstallKey(ctx context.Context, _ string) (*agent.KeyResult, error) {
+func (b *keyResults) InstallKey(ctx context.Context, _ string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
 	return b.ListKeys(ctx)
 }
 
-func (b *keyResults) UseKey(ctx context.Context, _ string) (*agent.KeyResult, error) {
+func (b *keyResults) UseKey(ctx context.Context, _ string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
 	return b.ListKeys(ctx)
 }
 
-func (b *keyResults) RemoveKey(ctx context.Context, _ string) (*agent.KeyResult, error) {
+func (b *keyResults) RemoveKey(ctx context.Context, _ string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
 	return b.ListKeys(ctx)
 }
 
@@ -50,7 +50,7 @@ func TestKeyChangesWarnInAPipe(t *testing.T) {
 		{agent.KeyResult{NumNodes: 2, Unnamed: 3}, "warning: at least 3 more members have failed or left; " +
 			"serf members on other hosts lists them\n", `"unnamed":3`},
 	} {
-		addr := serveBackend(t, &keyResults{result: tt.result}, withView(agent.ViewJoined))
+		addr := serveBackend(t, withView(&keyResults{result: tt.result}, agent.ViewJoined), rpc.ServerConfig{})
 		for _, action := range []string{"-rotate=", "-use=", "-remove="} {
 			if action == "-rotate=" && tt.result.Failed != nil {
 				continue // see TestForcedRotationFailsIfItSkipsAFailedMember
@@ -79,7 +79,7 @@ func TestForcedRotationFailsIfItSkipsAFailedMember(t *testing.T) {
 // Scripts read the last line, also if they have merged the two outputs.
 func TestKeyWarningsComeBeforeTheLastLine(t *testing.T) {
 	result := agent.KeyResult{NumNodes: 2, Left: []string{"a"}, NotStored: []string{"b"}}
-	addr := serveBackend(t, &keyResults{result: result}, withView(agent.ViewJoined))
+	addr := serveBackend(t, withView(&keyResults{result: result}, agent.ViewJoined), rpc.ServerConfig{})
 	for action, last := range map[string]string{"-rotate=": "The members", "-use=": "Successfully", "-remove=": "Successfully"} {
 		var out strings.Builder
 		p := &program{stdout: &out, stderr: &out, shortWaits: testTimeout, getenv: func(string) string { return "" }}
@@ -93,7 +93,7 @@ func TestKeyWarningsComeBeforeTheLastLine(t *testing.T) {
 
 func TestRotationExplainsHowAbsentMembersReturn(t *testing.T) {
 	for _, result := range []agent.KeyResult{{NumNodes: 2, Left: []string{"a"}}, {NumNodes: 2, Failed: []string{"a"}}} {
-		addr := serveBackend(t, &keyResults{result: result}, withView(agent.ViewJoined))
+		addr := serveBackend(t, withView(&keyResults{result: result}, agent.ViewJoined), rpc.ServerConfig{})
 		if _, got, _ := runOn(addr, true, "keys", "-force", "-rotate="+keyForAll); !strings.HasSuffix(got, replaceKeyFile+"\n") {
 			t.Errorf("%+v: got %q", result, got)
 		}
@@ -112,9 +112,7 @@ func (*cutOff) Members() []*eventbus.Member {
 
 // If the others are alive, a rotation after serf force-leave would split the cluster.
 func TestRotationOnAnAgentThatIsCutOffAdvisesWaiting(t *testing.T) {
-	addr := serveBackend(t, &cutOff{}, rpc.ServerConfig{RatedView: func() agent.RatedView {
-		return agent.RatedView{View: new(agent.View), Quality: agent.ViewIsolated, Missing: []string{"web2"}}
-	}})
+	addr := serveBackend(t, withView(&cutOff{}, agent.ViewIsolated, "web2"), rpc.ServerConfig{})
 	out, hints, status := runOn(addr, false, "keys", "-rotate="+keyForAll)
 	if status != 1 || !strings.HasSuffix(out, "missing: web2\n") || hints != "hint: "+unreachedHint+"\n" {
 		t.Errorf("exit status %d, printed %q and %q", status, out, hints)
@@ -122,9 +120,7 @@ func TestRotationOnAnAgentThatIsCutOffAdvisesWaiting(t *testing.T) {
 }
 
 func TestReadingCommandsWarnOfADoubtfulView(t *testing.T) {
-	addr := serveBackend(t, &cutOff{}, rpc.ServerConfig{RatedView: func() agent.RatedView {
-		return agent.RatedView{View: new(agent.View), Quality: agent.ViewIsolated, Missing: []string{"web2", "web3"}}
-	}})
+	addr := serveBackend(t, withView(&cutOff{}, agent.ViewIsolated, "web2", "web3"), rpc.ServerConfig{})
 	for _, tt := range []struct{ command, text, field string }{
 		{"keys -list", "]\n", `"keys":{`},
 		{"reachability", "all live nodes that this agent knows, but not: web2, web3\n", `"reachable":false`},

@@ -81,24 +81,24 @@ func TestPruneRemovesAndPrintsMembers(t *testing.T) {
 
 func TestPruneFailsWithTheCause(t *testing.T) {
 	t.Parallel()
-	rated := func(quality agent.ViewQuality) func() agent.RatedView {
+	rated := func(quality agent.ViewQuality) rpc.Backend {
 		members := []*eventbus.Member{
 			{Name: "db", Status: eventbus.StatusFailed}, {Name: "n1", Status: eventbus.StatusAlive},
 			{Name: "stuck", Status: eventbus.StatusFailed}, {Name: "web", Status: eventbus.StatusFailed},
 		}
 		view := &membership.View{Local: members[1], Members: members}
-		return func() agent.RatedView { return agent.RatedView{View: view, Quality: quality} }
+		return ratedBackend{fakeBackend{}, agent.RatedView{View: view, Quality: quality}}
 	}
 	for _, tt := range []struct {
-		view         func() agent.RatedView
+		backend      rpc.Backend
 		script, want string
 	}{
-		{nil, "echo n1", "Nothing was pruned: the agent is HashiCorp Serf;"},
+		{fakeBackend{}, "echo n1", "Nothing was pruned: the agent is HashiCorp Serf;"},
 		{rated(agent.ViewIsolated), "echo n1", "Nothing was pruned: isolated: "},
 		{rated(agent.ViewJoined), "echo n1; exit 2", "list-hosts has failed: exit status 2\n"},
 		{rated(agent.ViewJoined), "echo n1", "db\nError pruning stuck: timed out broadcasting node removal\n"},
 	} {
-		out, _, status := runOn(fakeAgent(t, rpc.ServerConfig{RatedView: tt.view}), false, "prune", writeLister(t, tt.script))
+		out, _, status := runOn(serveBackend(t, tt.backend, rpc.ServerConfig{}), false, "prune", writeLister(t, tt.script))
 		if status != exitFailure || !strings.Contains(out, tt.want) {
 			t.Errorf("exit status %d, printed %q, want %q", status, out, tt.want)
 		}
@@ -169,10 +169,9 @@ func TestPruneCreatesNoHomeDirectory(t *testing.T) {
 
 func TestFailedPruneOfAMemberNamesForceLeave(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	addr := fakeAgent(t, rpc.ServerConfig{RatedView: func() agent.RatedView {
-		members := []*eventbus.Member{{Name: "db", Status: eventbus.StatusFailed}, {Name: "n1", Status: eventbus.StatusAlive}}
-		return agent.RatedView{View: &membership.View{Local: members[1], Members: members}, Quality: agent.ViewJoined}
-	}})
+	members := []*eventbus.Member{{Name: "db", Status: eventbus.StatusFailed}, {Name: "n1", Status: eventbus.StatusAlive}}
+	view := agent.RatedView{View: &membership.View{Local: members[1], Members: members}, Quality: agent.ViewJoined}
+	addr := serveBackend(t, ratedBackend{fakeBackend{}, view}, rpc.ServerConfig{})
 	for _, tt := range []struct {
 		args, script string // script becomes the program db
 		status       int

@@ -42,16 +42,17 @@ func (endlessAnswers) Next(ctx context.Context) (agent.Reply, error) {
 	return agent.Reply{}, ctx.Err()
 }
 
-func (endlessAnswers) Close() {}
+func (endlessAnswers) Dropped() uint64 { return 0 }
+func (endlessAnswers) Close()          {}
 
 // A busy machine only makes a wait longer, so the upper limit is that for a hang.
 func TestCommandsWaitForAHungAgentByDefault(t *testing.T) {
 	t.Parallel()
 	silent := serve(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
 	// "serf run" selects from this view, and asks the backend only for its last list.
-	view := func() agent.RatedView { return agent.RatedView{View: &agent.View{Members: fakeBackend{}.Members()}} }
+	view := agent.RatedView{View: &agent.View{Members: fakeBackend{}.Members()}}
 	endRun := func(context.Context, string, []byte) []byte { return []byte("not a reply") }
-	hung := serveBackend(t, hungBackend{testEnded: t.Context().Done()}, rpc.ServerConfig{RatedView: view, RelayRun: endRun})
+	hung := serveBackend(t, ratedBackend{hungBackend{testEnded: t.Context().Done()}, view}, rpc.ServerConfig{RelayRun: endRun})
 	var all sync.WaitGroup
 	for _, tt := range []struct {
 		addr, command string

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"serf/agent"
 	"serf/agent/rpc"
 	"serf/eventbus"
 	"serf/sim/real/process"
@@ -144,7 +145,7 @@ func (s *site) request(method, url string) string {
 
 // proxy is an RPC server between the command and the first agent of a site.
 type proxy struct {
-	rpc.Backend // only Members is called
+	rpc.Backend // only Members and RatedView are called
 	site        *site
 	flag        string // for the command
 }
@@ -154,6 +155,10 @@ func (p *proxy) Members() (members []*eventbus.Member) {
 		members = append(members, &eventbus.Member{Name: a.Node, Status: eventbus.StatusAlive})
 	}
 	return members
+}
+
+func (p *proxy) RatedView() agent.RatedView {
+	return agent.RatedView{View: &agent.View{Members: p.Members()}}
 }
 
 // pass passes a request to the agent.

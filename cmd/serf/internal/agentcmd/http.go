@@ -67,11 +67,11 @@ func (a *agentProcess) serveHTTP() error {
 	a.web.addr = listener.Addr()
 	anonymous := a.anonymousRoles()
 	server := httpapi.New(httpapi.Config{
-		Agent: a.agent, Backend: httpBackend{rpcBackend{rpc.ForAgent(a.agent), a}}, Join: a.agent.JoinEach,
+		Agent: a.agent, Backend: httpBackend{rpcBackend{rpc.ForAgent(a.agent), a}},
 		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Log: a.log,
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
 		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.fixedToken(), Anonymous: anonymous,
-		Hosts: a.config.HTTPHosts, Handlers: a.handlers.Status, Tags: a.agent.Tags,
+		Hosts: a.config.HTTPHosts, Handlers: a.handlers.Status,
 		OnRefusal: a.handlers.NoteRefusal,
 	})
 	a.web.server.Store(server)

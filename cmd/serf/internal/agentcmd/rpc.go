@@ -50,12 +50,9 @@ func (a *agentProcess) serveRPC() error {
 		Log:          a.log,
 		Left:         a.onLeft,
 		Doctor:       a.doctor,
-		LastFailure:  a.agent.LastFailure,
 		RelayRun:     a.runs.Relay,
 		OnGarbage:    collectGarbage,
-		RatedView:    a.agent.RatedView,
 		OnRefusal:    a.handlers.NoteRefusal,
-		RecentEvents: a.agent.RecentEvents,
 
 		TakeRenderReport: a.rendered.take,
 	})
