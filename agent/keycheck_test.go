@@ -47,17 +47,11 @@ func TestOperationsForAllMembersNeedACertainView(t *testing.T) {
 			if !errors.Is(err, agent.ErrDoubtfulView) {
 				t.Errorf("%v: ping of all members: got %v", want, err)
 			}
-			for i, operation := range []func(context.Context, ...agent.KeyOption) (*agent.KeyResult, error){
+			for i, operation := range []func(context.Context) (*agent.KeyResult, error){
 				a.ListKeys,
-				func(ctx context.Context, o ...agent.KeyOption) (*agent.KeyResult, error) {
-					return a.InstallKey(ctx, keyText(3), o...)
-				},
-				func(ctx context.Context, o ...agent.KeyOption) (*agent.KeyResult, error) {
-					return a.UseKey(ctx, keyText(3), o...)
-				},
-				func(ctx context.Context, o ...agent.KeyOption) (*agent.KeyResult, error) {
-					return a.RemoveKey(ctx, keyText(2), o...)
-				},
+				func(ctx context.Context) (*agent.KeyResult, error) { return a.InstallKey(ctx, keyText(3)) },
+				func(ctx context.Context) (*agent.KeyResult, error) { return a.UseKey(ctx, keyText(3)) },
+				func(ctx context.Context) (*agent.KeyResult, error) { return a.RemoveKey(ctx, keyText(2)) },
 			} {
 				before := a.Keyring()
 				result, err := operation(t.Context())
@@ -67,7 +61,7 @@ func TestOperationsForAllMembersNeedACertainView(t *testing.T) {
 				if got := slices.Sorted(maps.Keys(result.Messages)); !slices.Equal(got, []string{"n1", "n2"}) {
 					t.Errorf("%v: operation %d names %v", want, i, got)
 				}
-				if _, err := operation(t.Context(), agent.ForceKeys()); err != nil {
+				if _, err := operation(agent.ForceKeys(t.Context())); err != nil {
 					t.Errorf("%v: forced operation %d: %v", want, i, err)
 				}
 			}
@@ -128,11 +122,11 @@ func TestForceRemovesAKeyDespiteASilentMember(t *testing.T) {
 			c.Cluster.Swim.ProbeInterval = time.Minute // a silent member stays alive
 		})
 		w.Isolate(3)
-		ctx, force := t.Context(), agent.ForceKeys()
-		if result, err := w.Agents[0].RemoveKey(ctx, keyText(3), force); err == nil || !strings.Contains(result.Messages["n1"], "primary") {
+		ctx := agent.ForceKeys(t.Context())
+		if result, err := w.Agents[0].RemoveKey(ctx, keyText(3)); err == nil || !strings.Contains(result.Messages["n1"], "primary") {
 			t.Errorf("removal of a key that n1 encrypts with: got %+v, %v", result, err)
 		}
-		if result, err := w.Agents[0].RemoveKey(ctx, keyText(2), force); err == nil || result.NumResp != 3 {
+		if result, err := w.Agents[0].RemoveKey(ctx, keyText(2)); err == nil || result.NumResp != 3 {
 			t.Errorf("got %+v, %v, want an error about the silent member", result, err)
 		}
 		for i, want := range []int{2, 2, 2, 3} {

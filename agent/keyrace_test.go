@@ -43,7 +43,7 @@ func twoSites(t *testing.T, cut func(from, to int) bool) *agenttest.World {
 
 // keyChange is a method of Agent with its key.
 type keyChange struct {
-	run func(*agent.Agent, context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error)
+	run func(*agent.Agent, context.Context, string) (*agent.KeyResult, error)
 	key byte
 }
 
@@ -54,12 +54,12 @@ var (
 
 // race starts a change on n0, and another one on n3 after gap. It checks that all members can still
 // read each other, and returns the errors.
-func race(t *testing.T, w *agenttest.World, first, second keyChange, gap time.Duration, o ...agent.KeyOption) (errs [2]error) {
+func race(ctx context.Context, t *testing.T, w *agenttest.World, first, second keyChange, gap time.Duration) (errs [2]error) {
 	t.Helper()
 	var both sync.WaitGroup
-	both.Go(func() { _, errs[0] = first.run(w.Agents[0], t.Context(), keyText(first.key), o...) })
+	both.Go(func() { _, errs[0] = first.run(w.Agents[0], ctx, keyText(first.key)) })
 	time.Sleep(gap)
-	_, errs[1] = second.run(w.Agents[3], t.Context(), keyText(second.key), o...)
+	_, errs[1] = second.run(w.Agents[3], ctx, keyText(second.key))
 	both.Wait()
 	w.Pass(time.Second)
 	for _, a := range w.Agents {
@@ -78,7 +78,7 @@ func TestUseAndRemovalOfOneKeyExcludeEachOther(t *testing.T) {
 		for gap := time.Duration(0); gap <= 400*time.Millisecond; gap += 50 * time.Millisecond {
 			synctest.Test(t, func(t *testing.T) {
 				w := twoSites(t, nil)
-				errs := race(t, w, order[0], order[1], gap)
+				errs := race(t.Context(), t, w, order[0], order[1], gap)
 				if errs[1] == nil || (gap == 0 && !strings.Contains(errs[1].Error(), "a command on n0 is changing the same key")) {
 					t.Errorf("gap %v: the second command returned %v", gap, errs[1])
 				}
@@ -93,7 +93,7 @@ func TestUseAndRemovalOfOneKeyExcludeEachOther(t *testing.T) {
 func TestForcedChangesExcludeEachOtherWithoutALink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := twoSites(t, func(from, to int) bool { return from+to == 3 && from*to == 0 })
-		errs := race(t, w, useSecond, removeSecond, time.Second, agent.ForceKeys())
+		errs := race(agent.ForceKeys(t.Context()), t, w, useSecond, removeSecond, time.Second)
 		if errs[1] == nil || !strings.Contains(errs[1].Error(), "is changing the same key") {
 			t.Errorf("the removal returned %v", errs[1])
 		}
@@ -104,7 +104,7 @@ func TestUseOfAMissingKeyIsSafeDuringItsInstallation(t *testing.T) {
 	for gap := time.Duration(0); gap <= 300*time.Millisecond; gap += 50 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			w := twoSites(t, nil)
-			race(t, w, keyChange{(*agent.Agent).UseKey, 3}, keyChange{(*agent.Agent).InstallKey, 3}, gap)
+			race(t.Context(), t, w, keyChange{(*agent.Agent).UseKey, 3}, keyChange{(*agent.Agent).InstallKey, 3}, gap)
 			for _, a := range w.Agents {
 				if got, want := a.Keyring().Primary()[0], w.Agents[0].Keyring().Primary()[0]; got != want {
 					t.Errorf("gap %v: %s encrypts with key %d, and n0 with %d", gap, a.Name(), got, want)

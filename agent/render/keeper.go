@@ -270,7 +270,7 @@ func (k *keeper) save(now time.Time) {
 func (k *keeper) followRights(wasCreated bool) {
 	rights := k.output.privateRights()
 	if wasCreated && rights != nil && k.page.mayHaveSecret {
-		k.log.printf(levelInfo, "only this user can read %s, because a variable in env may be a secret; "+
+		k.log.printf(levelInfo, "only this user can read %s, because the template may contain a secret; "+
 			"if another user needs the file, change its group and mode", k.options.Out)
 	}
 	if !reflect.DeepEqual(rights, k.state.Rights) {

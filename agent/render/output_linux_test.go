@@ -55,6 +55,7 @@ func TestNewFileIsPrivateOnlyIfItMayHaveASecret(t *testing.T) {
 		`"text"`: 0o644, `env "DOMAIN"`: 0o644,
 		`env "DB_PASSWORD"`: 0o600, `env "DB"`: 0o600, `env "SALT"`: 0o600, `"DB_PASSWORD" | env`: 0o600,
 		`print (env "DOMAIN") (env "SALT")`: 0o600,
+		`"proxy_pass; server_tokens"`: 0o644, `"PrivateKey = abc"`: 0o600, `"stats auth admin:swordfish"`: 0o600,
 	} {
 		t.Run(action, func(t *testing.T) {
 			s := newSite(t)

@@ -90,7 +90,7 @@ type page struct {
 	unset    map[string]bool                // the environment variables that it has found unset
 	badTags  map[badTag]bool
 
-	mayHaveSecret bool // a variable of the template may be one, if only in a branch that was not taken
+	mayHaveSecret bool // the template may have one, if only in a branch that was not taken
 }
 
 func newPage(ctx context.Context, input lists) *page {

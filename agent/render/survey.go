@@ -24,7 +24,8 @@ type survey struct {
 	hasNoBreakSpaces bool
 	// testedVariables has the environment variables that it tests with or, if or with.
 	testedVariables map[string]bool
-	// possibleSecrets counts the uses of env, except those whose name and value are both harmless.
+	// possibleSecrets counts the uses of env, except those whose name and value are both harmless,
+	// and a secret in the text itself.
 	possibleSecrets int
 }
 

@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
+	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 	"text/template"
 	"time"
 
@@ -46,7 +49,23 @@ func readLayout(ctx context.Context, path string, c checks, timeout time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	return parseLayout(ctx, path, text, c, timeout)
+	l, err := parseLayout(ctx, path, text, c, timeout)
+	if err == nil && hidesSecret(path, text) {
+		l.possibleSecrets++
+	}
+	return l, err
+}
+
+// secretWords matches the settings of common programs that take a secret.
+var secretWords = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)password|passwd|requirepass|secret|private_?key|authorization|(token|auth)\b`)
+})
+
+// hidesSecret reports whether the template at path seems to be private because of a secret in its
+// text. The mode alone is no evidence, because it may come from a strict umask.
+func hidesSecret(path, text string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().Perm()&0o004 == 0 && secretWords().MatchString(text)
 }
 
 func readTemplate(path string) (string, error) {

@@ -3,8 +3,7 @@ package rpc
 import (
 	"context"
 
-	"serf/agent"
-	"serf/agent/internal/keyop"
+	"serf/agent/internal/force"
 	"serf/membership/coordinate"
 )
 
@@ -28,19 +27,20 @@ func (c *Client) Respond(ctx context.Context, id uint64, payload []byte) error {
 }
 
 // InstallKey installs an additional key, in base64, on all members. All key operations return a
-// result together with a *RemoteError if some members failed or did not respond.
-func (c *Client) InstallKey(ctx context.Context, key string, options ...agent.KeyOption) (KeyResult, error) {
-	return c.keys(ctx, "install-key", encode(keyRequest{key}), options...)
+// result together with a *RemoteError if some members failed or did not respond. They follow
+// agent.ForceKeys.
+func (c *Client) InstallKey(ctx context.Context, key string) (KeyResult, error) {
+	return c.keys(ctx, "install-key", encode(keyRequest{key}))
 }
 
 // UseKey makes an installed key the primary key, which members encrypt with.
-func (c *Client) UseKey(ctx context.Context, key string, options ...agent.KeyOption) (KeyResult, error) {
-	return c.keys(ctx, "use-key", encode(keyRequest{key}), options...)
+func (c *Client) UseKey(ctx context.Context, key string) (KeyResult, error) {
+	return c.keys(ctx, "use-key", encode(keyRequest{key}))
 }
 
 // RemoveKey removes a key from all members. The primary key cannot be removed.
-func (c *Client) RemoveKey(ctx context.Context, key string, options ...agent.KeyOption) (KeyResult, error) {
-	return c.keys(ctx, "remove-key", encode(keyRequest{key}), options...)
+func (c *Client) RemoveKey(ctx context.Context, key string) (KeyResult, error) {
+	return c.keys(ctx, "remove-key", encode(keyRequest{key}))
 }
 
 // ListKeys returns the keys of all members.
@@ -48,8 +48,8 @@ func (c *Client) ListKeys(ctx context.Context) (KeyResult, error) {
 	return c.keys(ctx, "list-keys", nil)
 }
 
-func (c *Client) keys(ctx context.Context, command string, body []byte, options ...agent.KeyOption) (KeyResult, error) {
-	b, err := c.call(ctx, request{command: command, body: body, reply: true, long: true, force: keyop.Collect(options).Force})
+func (c *Client) keys(ctx context.Context, command string, body []byte) (KeyResult, error) {
+	b, err := c.call(ctx, request{command: command, body: body, reply: true, long: true, force: force.Is(ctx)})
 	if b == nil {
 		return KeyResult{}, err
 	}
