@@ -6,13 +6,17 @@ import (
 	"slices"
 	"time"
 
+	"serf/agent/internal/keyop"
 	"serf/agent/internal/views"
 	"serf/eventbus"
+	"serf/membership"
 )
 
 // ForClients is an agent that acts for the clients of a listener. Unlike a program that calls
 // [Agent.Join], such a client cannot know whether the agent has joined. For up to 2 s after the
 // start, its requests therefore wait for the first attempt to join.
+//
+// ForClients is for the packages of this module only. It may change in any release.
 type ForClients struct{ Agent *Agent }
 
 // UserEvent is like [Agent.UserEvent], but waits for the first attempt to join. It returns
@@ -40,6 +44,21 @@ func (c ForClients) Query(ctx context.Context, p QueryParams) (*Query, error) {
 		}
 	}
 	return a.sendQuery(ctx, p)
+}
+
+// InstallKey is [Agent.InstallKey] with the options of a client's request.
+func (c ForClients) InstallKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
+	return c.Agent.changeKeys(ctx, "key installation", key, "", (*membership.Cluster).InstallKey, o)
+}
+
+// UseKey is [Agent.UseKey] with the options of a client's request.
+func (c ForClients) UseKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
+	return c.Agent.changeKeys(ctx, "primary key change", key, eventbus.QueryUseKey, (*membership.Cluster).UseKey, o)
+}
+
+// RemoveKey is [Agent.RemoveKey] with the options of a client's request.
+func (c ForClients) RemoveKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
+	return c.Agent.changeKeys(ctx, "key removal", key, eventbus.QueryRemoveKey, (*membership.Cluster).RemoveKey, o)
 }
 
 // ForceLeave is like [Agent.ForceLeave]. Instead of waiting for the first attempt to join, it

@@ -183,13 +183,13 @@ func (f *fakeAgent) ListKeys(context.Context) (*agent.KeyResult, error) {
 	}, nil
 }
 
-func (f *fakeAgent) InstallKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
+func (f *fakeAgent) InstallKey(context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error) {
 	return f.ListKeys(context.Background())
 }
-func (f *fakeAgent) UseKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
+func (f *fakeAgent) UseKey(context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error) {
 	return f.ListKeys(context.Background())
 }
-func (f *fakeAgent) RemoveKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
+func (f *fakeAgent) RemoveKey(context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error) {
 	return f.ListKeys(context.Background())
 }
 

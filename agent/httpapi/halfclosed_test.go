@@ -65,7 +65,7 @@ func blockKeyChanges(t *testing.T) *agent.Agent {
 	_, err := a.Join(t.Context(), []string{b.LocalAddr().String()}, false)
 	testutil.Require(t, err)
 	testutil.Require(t, b.Shutdown())
-	go func() { _, _ = a.InstallKey(context.Background(), keyB, agent.ForceKeys()) }()
+	go func() { _, _ = a.InstallKey(agent.ForceKeys(context.Background()), keyB) }()
 	testutil.Eventually(t, "the change has begun", func() bool { return a.Keyring().Len() == 2 })
 	return a
 }

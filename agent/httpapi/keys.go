@@ -105,7 +105,7 @@ func (s *Server) reportKeys(w http.ResponseWriter, result *agent.KeyResult, keys
 }
 
 // changeKey returns a handler for a key operation.
-func changeKey(change func(rpc.Backend, context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error)) func(*Server, http.ResponseWriter, *http.Request) error {
+func changeKey(change func(rpc.Backend, context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error)) func(*Server, http.ResponseWriter, *http.Request) error {
 	return func(s *Server, w http.ResponseWriter, r *http.Request) error {
 		force, err := isTrue(r, "force")
 		if err != nil {
@@ -133,7 +133,7 @@ func changeKey(change func(rpc.Backend, context.Context, string, ...agent.KeyOpt
 			return badRequest("want a key in base64, or the fingerprint of a key that this agent has")
 		}
 		s.log(r, "change of key %s requested", fingerprint(request.Key))
-		options := keyop.With(keyop.Options{Force: force, InputEnded: admittedOf(r).input.Done()})
+		options := rpc.KeyOptions{Force: force, InputEnded: admittedOf(r).input.Done()}
 		result, err := change(s.cfg.Backend, r.Context(), request.Key, options)
 		if errors.Is(err, keyop.ErrNotStarted) {
 			return halfClosed(err.Error())

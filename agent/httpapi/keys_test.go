@@ -42,7 +42,7 @@ func TestForceReachesTheAgentOverBothListeners(t *testing.T) {
 	if _, err := both.client.InstallKey(t.Context(), keyB); err == nil {
 		t.Error("a doubtful agent installed the key without force")
 	}
-	_, err := both.client.InstallKey(t.Context(), keyB, agent.ForceKeys())
+	_, err := both.client.InstallKey(agent.ForceKeys(t.Context()), keyB)
 	testutil.Require(t, err)
 	remove := func(query string) int {
 		response, _ := request(t, "POST", both.url+"/v1/keys/remove"+query, `{"key":"`+keyB+`"}`,

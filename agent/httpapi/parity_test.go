@@ -113,7 +113,7 @@ func TestFailuresAreTheSameOverRPCAndHTTP(t *testing.T) {
 		"low role":   serveBoth(t, healthy, auth.Metrics),
 	}
 	type call func(*rpc.Client) error
-	key := func(change func(*rpc.Client, context.Context, string, ...agent.KeyOption) (rpc.KeyResult, error), text string) call {
+	key := func(change func(*rpc.Client, context.Context, string) (rpc.KeyResult, error), text string) call {
 		return func(c *rpc.Client) error { return second(change(c, ctx, text)) }
 	}
 	event := func(payload string) call {

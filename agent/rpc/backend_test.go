@@ -103,15 +103,15 @@ func (f *fakeBackend) key(command, key string) (*agent.KeyResult, error) {
 	return f.keys(command, key)
 }
 
-func (f *fakeBackend) InstallKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
+func (f *fakeBackend) InstallKey(_ context.Context, key string, _ KeyOptions) (*agent.KeyResult, error) {
 	return f.key("install-key", key)
 }
 
-func (f *fakeBackend) UseKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
+func (f *fakeBackend) UseKey(_ context.Context, key string, _ KeyOptions) (*agent.KeyResult, error) {
 	return f.key("use-key", key)
 }
 
-func (f *fakeBackend) RemoveKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
+func (f *fakeBackend) RemoveKey(_ context.Context, key string, _ KeyOptions) (*agent.KeyResult, error) {
 	return f.key("remove-key", key)
 }
 

@@ -3,7 +3,7 @@ package rpc
 import (
 	"context"
 
-	"serf/agent/internal/force"
+	"serf/agent/internal/keyop"
 	"serf/membership/coordinate"
 )
 
@@ -49,7 +49,7 @@ func (c *Client) ListKeys(ctx context.Context) (KeyResult, error) {
 }
 
 func (c *Client) keys(ctx context.Context, command string, body []byte) (KeyResult, error) {
-	b, err := c.call(ctx, request{command: command, body: body, reply: true, long: true, force: force.Is(ctx)})
+	b, err := c.call(ctx, request{command: command, body: body, reply: true, long: true, force: keyop.Of(ctx).Force})
 	if b == nil {
 		return KeyResult{}, err
 	}

@@ -7,11 +7,10 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/control"
-	"serf/agent/internal/keyop"
 )
 
 // changeKey returns the handler of install-key, use-key or remove-key.
-func changeKey(change func(Backend, context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error)) handler {
+func changeKey(change func(Backend, context.Context, string, KeyOptions) (*agent.KeyResult, error)) handler {
 	return handler{body: true, run: func(c *conn, h requestHeader, body []byte) error {
 		q, err := decodeRequest[keyRequest](h.Command, body)
 		if err != nil {
@@ -20,7 +19,7 @@ func changeKey(change func(Backend, context.Context, string, ...agent.KeyOption)
 		if _, err := base64.StdEncoding.DecodeString(q.Key); err != nil {
 			return c.replyKeys(h.Seq, nil, err, false)
 		}
-		options := keyop.With(keyop.Options{Force: h.Force, InputEnded: c.inputEnded})
+		options := KeyOptions{Force: h.Force, InputEnded: c.inputEnded}
 		result, err := change(c.server.backend, c.ctx, q.Key, options)
 		return c.replyKeys(h.Seq, result, err, false)
 	}}

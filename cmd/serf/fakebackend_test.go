@@ -122,13 +122,13 @@ func keyResult(key string) (*agent.KeyResult, error) {
 		errOneFailed
 }
 
-func (fakeBackend) InstallKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
+func (fakeBackend) InstallKey(_ context.Context, key string, _ rpc.KeyOptions) (*agent.KeyResult, error) {
 	return keyResult(key)
 }
-func (fakeBackend) UseKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
+func (fakeBackend) UseKey(_ context.Context, key string, _ rpc.KeyOptions) (*agent.KeyResult, error) {
 	return keyResult(key)
 }
-func (fakeBackend) RemoveKey(_ context.Context, key string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
+func (fakeBackend) RemoveKey(_ context.Context, key string, _ rpc.KeyOptions) (*agent.KeyResult, error) {
 	return keyResult(key)
 }
 func (fakeBackend) ListKeys(context.Context) (*agent.KeyResult, error) {

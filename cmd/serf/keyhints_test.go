@@ -72,15 +72,15 @@ func (b *stepResults) result(step string) (*agent.KeyResult, error) {
 
 func (b *stepResults) ListKeys(context.Context) (*agent.KeyResult, error) { return b.result("list") }
 
-func (b *stepResults) InstallKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
+func (b *stepResults) InstallKey(context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error) {
 	return b.result("install")
 }
 
-func (b *stepResults) UseKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
+func (b *stepResults) UseKey(context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error) {
 	return b.result("use")
 }
 
-func (b *stepResults) RemoveKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
+func (b *stepResults) RemoveKey(context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error) {
 	return b.result("remove")
 }
 

@@ -31,7 +31,7 @@ func TestRotationRepeatsStepsWithoutResponse(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var stderr bytes.Buffer
 			calls := 0
-			a := keyAction{run: func(*rpc.Client, context.Context, string, ...agent.KeyOption) (rpc.KeyResult, error) {
+			a := keyAction{run: func(*rpc.Client, context.Context, string) (rpc.KeyResult, error) {
 				calls++
 				if calls <= len(tt.results) {
 					return tt.results[calls-1], failed
@@ -79,15 +79,15 @@ func (h *hostFailure) step(name string) (*agent.KeyResult, error) {
 	return &agent.KeyResult{NumNodes: 1, NumResp: 1}, nil
 }
 
-func (h *hostFailure) InstallKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
+func (h *hostFailure) InstallKey(context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error) {
 	return h.step("install")
 }
 
-func (h *hostFailure) UseKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
+func (h *hostFailure) UseKey(context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error) {
 	return h.step("use")
 }
 
-func (h *hostFailure) RemoveKey(context.Context, string, ...agent.KeyOption) (*agent.KeyResult, error) {
+func (h *hostFailure) RemoveKey(context.Context, string, rpc.KeyOptions) (*agent.KeyResult, error) {
 	return h.step("remove")
 }
 
@@ -137,7 +137,7 @@ func TestOnlyAForcedRotationContinuesIfAKeyIsNotStored(t *testing.T) {
 		{true, false, map[string]string{"db": "disk full"}},
 		{true, true, map[string]string{"db": "disk full", "web1": "encryption not enabled"}},
 	} {
-		a := keyAction{run: func(*rpc.Client, context.Context, string, ...agent.KeyOption) (rpc.KeyResult, error) {
+		a := keyAction{run: func(*rpc.Client, context.Context, string) (rpc.KeyResult, error) {
 			return rpc.KeyResult{NumNodes: 3, NumResp: 3, NumErr: len(tt.messages), Messages: tt.messages, NotStored: []string{"db", "web2"}},
 				errors.New("nodes reported failure")
 		}}
@@ -150,7 +150,7 @@ func TestOnlyAForcedRotationContinuesIfAKeyIsNotStored(t *testing.T) {
 
 func TestForcedRotationContinuesWithoutSilentMembers(t *testing.T) {
 	calls := 0
-	a := keyAction{run: func(*rpc.Client, context.Context, string, ...agent.KeyOption) (rpc.KeyResult, error) {
+	a := keyAction{run: func(*rpc.Client, context.Context, string) (rpc.KeyResult, error) {
 		calls++
 		return rpc.KeyResult{NumNodes: 3, NumResp: 2}, errors.New("2/3 nodes reported success")
 	}}
@@ -189,7 +189,7 @@ func TestMissingResponsesAreReported(t *testing.T) {
 // A silent member is usually down. If its key list is too large, its own log names the setting.
 func TestSilentMemberCausesNoHintAboutTheSizeLimit(t *testing.T) {
 	for _, action := range []keyAction{keyList, keyInstall, keyUse, keyRemove} {
-		action.run = func(*rpc.Client, context.Context, string, ...agent.KeyOption) (rpc.KeyResult, error) {
+		action.run = func(*rpc.Client, context.Context, string) (rpc.KeyResult, error) {
 			return rpc.KeyResult{NumNodes: 2, NumResp: 1}, errors.New("failed")
 		}
 		k := &keyRun{program: &program{}, json: true}

@@ -24,15 +24,15 @@ func (b *keyResults) ListKeys(context.Context) (*agent.KeyResult, error) {
 	return &r, nil
 }
 
-func (b *keyResults) InstallKey(ctx context.Context, _ string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
+func (b *keyResults) InstallKey(ctx context.Context, _ string, _ rpc.KeyOptions) (*agent.KeyResult, error) {
 	return b.ListKeys(ctx)
 }
 
-func (b *keyResults) UseKey(ctx context.Context, _ string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
+func (b *keyResults) UseKey(ctx context.Context, _ string, _ rpc.KeyOptions) (*agent.KeyResult, error) {
 	return b.ListKeys(ctx)
 }
 
-func (b *keyResults) RemoveKey(ctx context.Context, _ string, _ ...agent.KeyOption) (*agent.KeyResult, error) {
+func (b *keyResults) RemoveKey(ctx context.Context, _ string, _ rpc.KeyOptions) (*agent.KeyResult, error) {
 	return b.ListKeys(ctx)
 }
 
@@ -68,7 +68,7 @@ func TestKeyChangesWarnInAPipe(t *testing.T) {
 
 // The member may only be paused, and return with the old key in its keyring.
 func TestForcedRotationFailsIfItSkipsAFailedMember(t *testing.T) {
-	addr := serveBackend(t, &keyResults{result: agent.KeyResult{NumNodes: 2, Failed: []string{"a", "b"}}}, withView(agent.ViewJoined))
+	addr := serveBackend(t, withView(&keyResults{result: agent.KeyResult{NumNodes: 2, Failed: []string{"a", "b"}}}, agent.ViewJoined), rpc.ServerConfig{})
 	for format, want := range map[string]string{"text": "still accept an old key: a, b\n", "json": `"failed":["a","b"]`} {
 		if out, _, status := runOn(addr, false, "keys", "-force", "-format="+format, "-rotate="+keyForAll); status != 1 || !strings.Contains(out, want) {
 			t.Errorf("got exit status %d and %q, want 1 and %q", status, out, want)

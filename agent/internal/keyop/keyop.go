@@ -2,7 +2,10 @@
 // listeners share them.
 package keyop
 
-import "errors"
+import (
+	"context"
+	"errors"
+)
 
 // ErrNotStarted reports that a key change was not started because its client may have exited.
 var ErrNotStarted = errors.New("no key was changed, because the client closed its side of the " +
@@ -19,16 +22,10 @@ type Options struct {
 	InputEnded <-chan struct{}
 }
 
-// Option changes the options of an operation.
-type Option func(*Options)
+type forceKey struct{}
 
-// With returns the option that sets all of o.
-func With(o Options) Option { return func(to *Options) { *to = o } }
+// WithForce implements agent.ForceKeys.
+func WithForce(ctx context.Context) context.Context { return context.WithValue(ctx, forceKey{}, true) }
 
-// Collect returns the result of applying the options in order.
-func Collect(options []Option) (o Options) {
-	for _, option := range options {
-		option(&o)
-	}
-	return o
-}
+// Of returns the options that a program has chosen with agent.ForceKeys.
+func Of(ctx context.Context) Options { return Options{Force: ctx.Value(forceKey{}) != nil} }
