@@ -41,7 +41,8 @@ func TestInvalidChecksAreRejected(t *testing.T) {
 	} {
 		for _, text := range texts {
 			_, err := Parse([]string{"db=tcp", text})
-			if err == nil || !strings.HasPrefix(err.Error(), fmt.Sprintf("invalid check %q: %s", text, want)) {
+			shown := strings.Replace(text, "a:b@", "***@", 1)
+			if err == nil || !strings.HasPrefix(err.Error(), fmt.Sprintf("invalid check %q: %s", shown, want)) {
 				t.Errorf("%q: got %v, want %s", text, err, want)
 			}
 		}
