@@ -55,7 +55,8 @@ func TestNewFileIsPrivateOnlyIfItMayHaveASecret(t *testing.T) {
 		`"text"`: 0o644, `env "DOMAIN"`: 0o644,
 		`env "DB_PASSWORD"`: 0o600, `env "DB"`: 0o600, `env "SALT"`: 0o600, `"DB_PASSWORD" | env`: 0o600,
 		`print (env "DOMAIN") (env "SALT")`: 0o600,
-		`"proxy_pass; server_tokens"`: 0o644, `"PrivateKey = abc"`: 0o600, `"stats auth admin:swordfish"`: 0o600,
+		`"proxy_pass; server_tokens"`:       0o644, `"PrivateKey = abc"`: 0o600, `"stats auth admin:swordfish"`: 0o600,
+		`"postgres://app:swordfish@db/shop"`: 0o600, `"auth_pass swordfish"`: 0o600, `"X-Api-Key 9f8e"`: 0o600, `"http://db:80/a@b"`: 0o644,
 	} {
 		t.Run(action, func(t *testing.T) {
 			s := newSite(t)

@@ -56,9 +56,9 @@ func readLayout(ctx context.Context, path string, c checks, timeout time.Duratio
 	return l, err
 }
 
-// secretWords matches the settings of common programs that take a secret.
+// secretWords matches the settings of common programs that take a secret, and a password in a URL.
 var secretWords = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)password|passwd|requirepass|secret|private_?key|authorization|(token|auth)\b`)
+	return regexp.MustCompile(`(?i)password|passwd|requirepass|auth_?pass|secret|(private|api)[-_]?key|authorization|(token|auth)\b|://[^\s/:@]*:[^\s/]+@`)
 })
 
 // hidesSecret reports whether the template at path seems to be private because of a secret in its
