@@ -20,7 +20,7 @@ var zeroed, erased = strings.Repeat("\x00", 512), strings.Repeat("\xff", 512)
 // sectors and the rest of their last line.
 func IsForeign(src io.Reader) bool {
 	head, _ := io.ReadAll(io.LimitReader(src, bufferBytes)) // Replay reports the error
-	hasContent := false
+	hasContent, hasComment := false, false
 	for line := range strings.Lines(string(head)) {
 		text := strings.Trim(line, "\x00")
 		if provesSnapshot(text) {
@@ -29,18 +29,19 @@ func IsForeign(src io.Reader) bool {
 		// A disk image also begins with zeros, but has more of them between its data.
 		isLost := (strings.HasPrefix(line, zeroed) || strings.HasPrefix(line, erased)) && !strings.Contains(text, "\x00")
 		hasContent = hasContent || (!isLost && !mayBeInSnapshot(text))
+		hasComment = hasComment || startsWith(text, "#")
 	}
-	return hasContent
+	// The data of another file may follow a long header of comments.
+	return hasContent || (hasComment && len(head) == bufferBytes)
 }
 
 // provesSnapshot reports whether only a snapshot has line. The start of a line is not enough,
-// because a file in YAML may have "alive: true".
+// because a file in YAML may have "alive: true" or "clock: 5".
 func provesSnapshot(line string) bool {
 	last := []byte(strings.TrimSpace(line[strings.LastIndexByte(line, ' ')+1:]))
 	_, endsInAddr := parseAddr(last)
-	_, endsInNumber := parseUint(last)
 	return startsWith(line, notAlivePrefix, eventClockPrefix, queryClockPrefix, checksumPrefix) ||
-		(startsWith(line, alivePrefix) && endsInAddr) || (startsWith(line, clockPrefix) && endsInNumber)
+		(startsWith(line, alivePrefix) && endsInAddr)
 }
 
 // mayBeInSnapshot reports whether line is empty, a comment, or at least a part of a record.

@@ -9,6 +9,7 @@ import (
 )
 
 func TestOnlyOtherKindsOfFilesAreForeign(t *testing.T) {
+	longHeader := strings.Repeat("# comment\n", bufferBytes/8)
 	for content, want := range map[string]bool{
 		"":                              false,
 		"\n# managed by Ansible\n":      false,
@@ -22,6 +23,8 @@ func TestOnlyOtherKindsOfFilesAreForeign(t *testing.T) {
 		"clock: 1x\n":                   false,
 		"alive: true\nport: 80\n":       true,
 		"clock: utc\nport: 80\n":        true,
+		"clock: 5\nport: 80\n":          true,
+		longHeader + "port=80\n":        true,
 		"join\nleave\nrest\n":           true,
 		zeroed + "\x53\xef\x00\x00\x01": true,
 		`{"port": 80}`:                  true,
@@ -29,7 +32,7 @@ func TestOnlyOtherKindsOfFilesAreForeign(t *testing.T) {
 		"SQLite format 3\x00\x10\x00":   true,
 	} {
 		if got := IsForeign(strings.NewReader(content)); got != want {
-			t.Errorf("%q: got %v, want %v", content, got, want)
+			t.Errorf("%.80q: got %v, want %v", content, got, want)
 		}
 	}
 }
