@@ -127,7 +127,10 @@ func (w *jsonWalk) warn(format, name string) {
 }
 
 // configSuffixes are the ends of file names that suggest a configuration, in lower case.
-var configSuffixes = []string{".json", ".json.txt", ".jsonc", ".json5", ".jsn", ".conf", ".config", ".cfg", ".ini", ".yaml", ".yml", ".toml", ".hcl"}
+var configSuffixes = []string{
+	".json", ".json.txt", ".jsonc", ".json5", ".jsn", ".jso", ".jsno", ".josn", ".jason",
+	".conf", ".config", ".cfg", ".ini", ".yaml", ".yml", ".toml", ".hcl",
+}
 
 // ignoredFiles returns warnings about the entries of dir that look like a configuration but are not
 // read, or about all of them if none is read. Those in paths, and those that c names, are in use.
@@ -153,12 +156,23 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings, misnamed []s
 			misnamed = append(misnamed, path)
 			warnings = append(warnings, fmt.Sprintf("ignoring %s, because only *.json files of a directory are read; "+
 				"if it is a configuration, write it in JSON and rename it", journal.QuoteUnprintable(path)))
+		} else if filepath.Ext(name) == "" && isJSON(path) {
+			misnamed = append(misnamed, path) // without a warning, because it may be another program's
 		} else if inner, _ := filesOf(path); isDir(path) && len(slices.DeleteFunc(inner, isOwn)) > 0 {
 			warnings = append(warnings, fmt.Sprintf("ignoring the *.json files in %s, because subdirectories are not read; "+
 				"if they are configurations, add a -config-dir for them", journal.QuoteUnprintable(path)))
 		}
 	}
 	return firstWarnings(warnings), misnamed
+}
+
+// isJSON reports whether path is a regular file that contains JSON.
+func isJSON(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	text, _ := file.ReadText(path, FileBytesMax)
+	return json.Valid(text)
 }
 
 func sameFile(a, b string) bool {

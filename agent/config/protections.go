@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"serf/agent/file"
+	"serf/agent/internal/diskwait"
 	"serf/agent/journal"
 )
 
@@ -18,10 +19,16 @@ import (
 
 // CheckProtections returns an error for each protection that c lacks although the input names it:
 // in a flag or variable without a value, in a misspelled variable, or in text that Load has
-// skipped. environ is a list of "NAME=VALUE". Call it after Secrets.Fill.
+// skipped. environ is a list of "NAME=VALUE". unread are the files and directories that the input
+// names in a way that has no effect. Call it after Secrets.Fill.
 //
 // An empty value in a file is valid, because templates list the keys that they do not use.
-func (c Config) CheckProtections(flags Layer, environ []string) error {
+func (c Config) CheckProtections(flags Layer, environ, unread []string) error {
+	skipped := slices.Clone(c.skipped)
+	for _, path := range unread {
+		found, _ := diskwait.Look(path, func() []skippedProtection { return protectionsAt(path) }) // none on a hung disk
+		skipped = append(skipped, found...)
+	}
 	var errs []error
 	fail := func(problem, hint string) {
 		errs = append(errs, withHints(fmt.Errorf("%s, so the agent would run without that protection", problem), hint))
@@ -42,7 +49,7 @@ func (c Config) CheckProtections(flags Layer, environ []string) error {
 				fail("the environment variable "+journal.QuoteUnprintable(name)+" is ignored", "rename it to "+k.variable()+", or remove it")
 			}
 		}
-		for _, s := range c.skipped {
+		for _, s := range skipped {
 			if s.key == k.name {
 				fail(fmt.Sprintf("'%s' in %s is ignored", k.name, journal.QuoteUnprintable(s.path)), s.remedy)
 			}
@@ -74,9 +81,26 @@ func (k key) isMeantBy(name, value string) bool {
 	}
 	rest, hasPrefix := strings.CutPrefix(name, EnvPrefix)
 	isTypo := hasPrefix && !slices.Contains(Variables(), name) && suggestVariable(strings.ToLower(rest)) == k.variable()
+	isGuess := guessedKey(name) == k.name
 	// A start script may use such a variable as a switch, or pass a file only if it exists.
 	isOff := slices.Contains([]string{"", "0", "false", "no", "off", "none"}, strings.ToLower(value))
-	return (isTypo || k.resembles(name)) && !isOff && (!k.isPath() || exists(value))
+	return (isTypo || isGuess || k.resembles(name)) && !isOff && (!k.isPath() || exists(value))
+}
+
+// guessedKey returns the protection that the name of a variable describes in other words than the
+// agent's, as SERF_ENCRYPTION_KEY does, or "". SERF_KEY and SERF_RPC_TOKEN may be for commands.
+func guessedKey(variable string) string {
+	name, isFile := strings.CutSuffix(variable, "_FILE")
+	key := map[string]string{
+		"SERF_ENCRYPTION_KEY": "encrypt_key", "SERF_AGENT_ENCRYPTION_KEY": "encrypt_key",
+		"SERF_GOSSIP_KEY": "encrypt_key", "SERF_AGENT_GOSSIP_KEY": "encrypt_key",
+		"SERF_AGENT_KEY": "encrypt_key", "SERF_AGENT_SECRET_KEY": "encrypt_key",
+		"SERF_AGENT_TOKEN": "rpc_auth", "SERF_AGENT_RPC_TOKEN": "rpc_auth", "SERF_AGENT_AUTH_TOKEN": "rpc_auth",
+	}[name]
+	if key != "" && isFile {
+		return key + "_file"
+	}
+	return key
 }
 
 // skippedProtection is a protection in text that Load has skipped.
@@ -108,6 +132,16 @@ func protectionsIn(path, remedy string) (found []skippedProtection) {
 		if k.protects && named[k.name] {
 			found = append(found, skippedProtection{k.name, path, remedy})
 		}
+	}
+	return found
+}
+
+// protectionsAt is protectionsIn for a file or directory that Load was not given.
+func protectionsAt(path string) (found []skippedProtection) {
+	paths, _ := filesOf(path) // a stray argument need not be a path
+	for _, path := range paths {
+		found = append(found, protectionsIn(path, "pass that file with -config-file; check for a variable that is not set, "+
+			"or a stray argument before the flag")...)
 	}
 	return found
 }

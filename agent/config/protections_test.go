@@ -25,7 +25,7 @@ func checkProtections(t *testing.T, inputs ...input) {
 		testutil.Require(t, err)
 		_, err = (&Secrets{Env: getenv}).Fill(&c)
 		testutil.Require(t, err)
-		got := errText(c.CheckProtections(in.flags, []string{in.env}))
+		got := errText(c.CheckProtections(in.flags, []string{in.env}, nil))
 		if !strings.Contains(got, in.want) || (in.want == "") != (got == "") || strings.Contains(got, "hunter2") {
 			t.Errorf("%+v: got %q", in, got)
 		}
@@ -68,6 +68,10 @@ func TestProtectionInAMisspelledVariableIsAnError(t *testing.T) {
 		input{env: "SERF_ENCRYPT_KEY_FILE=key", files: key, want: "rename it to SERF_AGENT_ENCRYPT_KEY_FILE"},
 		input{env: "SERF_AGENT_RPC_AUHT=hunter2", want: "rename it to SERF_AGENT_RPC_AUTH"},
 
+		input{env: "SERF_ENCRYPTION_KEY=hunter2", want: "rename it to SERF_AGENT_ENCRYPT_KEY"},
+		input{env: "SERF_AGENT_GOSSIP_KEY=hunter2", want: "rename it to SERF_AGENT_ENCRYPT_KEY"},
+		input{env: "SERF_AGENT_KEY_FILE=key", files: key, want: "rename it to SERF_AGENT_ENCRYPT_KEY_FILE"},
+		input{env: "SERF_AGENT_RPC_TOKEN=hunter2", want: "rename it to SERF_AGENT_RPC_AUTH"},
 		// Start scripts and commands have variables of their own.
 		input{env: "SERF_ENCRYPT=hunter2", flags: Layer{"encrypt_key": "hunter2"}},
 		input{env: "SERF_ENCRYPT=hunter2", files: key, flags: Layer{"encrypt_key_file": "key"}},
@@ -89,6 +93,9 @@ func TestProtectionInSkippedTextIsAnError(t *testing.T) {
 		inFile(`{"encrypt_key": "hunter2", "encrypt_key": ""}`, "write the setting once"),
 		beside("d/keys.json.txt", `{"encrypt_key_file":"/etc/serf/key"}`, "'encrypt_key_file' in d/keys.json.txt is ignored"),
 		beside("d/KEYS.JSON", "\ufeff"+`{"keyring_file": "keys"}`, "end its name with .json"),
+		beside("d/keys.jsno", `{"encrypt_key": "hunter2"}`, "end its name with .json"),
+		beside("d/keys", `{"encrypt_key": "hunter2"}`, "end its name with .json"),
+		beside("d/entrypoint", "#!/bin/sh\nencrypt_key=$1\n", ""),
 		beside("d/serf.yaml", "encrypt_key: hunter2\n", "'encrypt_key' in d/serf.yaml is ignored"),
 
 		inFile(`{"keyring_file": "keys"}, "encrypt_key": "hunter2"}`, ""),

@@ -22,6 +22,8 @@ type agentLine struct {
 	validate, printConfig bool
 	// lost names the skipped flags that protect the agent. They count as given, but empty.
 	lost []string
+	// unread are the ignored arguments and values of flags that may name a configuration.
+	unread []string
 
 	flags []cli.Flag
 }
@@ -88,6 +90,9 @@ func (l *agentLine) noteSkipped(arg string) string {
 	if slices.ContainsFunc(config.Flags(), func(f config.Flag) bool { return f.Protects && f.Name == name }) {
 		l.lost = append(l.lost, name)
 	}
+	if (name == "config-file" || name == "config-dir") && value != "" {
+		l.unread = append(l.unread, value)
+	}
 	on, err := strconv.ParseBool(value)
 	if on || err != nil {
 		l.validate = l.validate || name == "validate"
@@ -107,7 +112,10 @@ func (l *agentLine) ignoreRest(rest []string, lastBool string) {
 	}
 	var skipped []string
 	for _, arg := range rest {
-		if name := l.noteSkipped(arg); name != "" && !slices.Contains(skipped, name) {
+		switch name := l.noteSkipped(arg); {
+		case name == "":
+			l.unread = append(l.unread, arg)
+		case !slices.Contains(skipped, name):
 			skipped = append(skipped, name)
 		}
 	}

@@ -35,6 +35,8 @@ type Command struct {
 	Flag func(name string) (value any, set bool)
 	// Ignored has warnings about the parts of the command line that have no effect.
 	Ignored []string
+	// UnreadPaths are the ignored arguments that may name a configuration.
+	UnreadPaths []string
 
 	Stdout, Stderr io.Writer
 	// Hint prints a hint for the user at the end of the command.
@@ -81,7 +83,7 @@ func (c Command) process() (*agentProcess, error) {
 	flags, err := config.FromFlags(c.Flag)
 	a := &agentProcess{command: c, out: c.newConsole()}
 	a.out.hidden = &a.source.hidden
-	a.source.paths, a.source.flags = c.ConfigPaths, flags
+	a.source.paths, a.source.unread, a.source.flags = c.ConfigPaths, c.UnreadPaths, flags
 	a.source.ignored = slices.Concat(c.Ignored, config.FlagWarnings(c.Flag))
 	return a, errors.Join(err, a.source.readEnv(c.Getenv, c.Environ))
 }

@@ -22,6 +22,7 @@ type configSource struct {
 	secrets config.Secrets
 	environ []string      // of the start, as "NAME=VALUE"
 	ignored []string      // warnings about the command line
+	unread  []string      // arguments that were ignored, and may be paths
 	hidden  secret.Filter // secrets in the wrong settings
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"serf/agent/config"
@@ -27,7 +28,11 @@ func (s *configSource) fillSecrets(c *config.Config) (warnings []string, err err
 // checkProtections is config.Config.CheckProtections. It also rejects a key in the wrong form in
 // SERF_ENCRYPT_KEY, where any other text is taken for the setting of another program.
 func (s *configSource) checkProtections(c config.Config) error {
-	err := c.CheckProtections(s.flags, s.environ)
+	unread := slices.Clone(s.unread)
+	for _, v := range s.ignoredPathVariables() {
+		unread = append(unread, v.value)
+	}
+	err := c.CheckProtections(s.flags, s.environ, unread)
 	for _, v := range s.environ {
 		value, found := strings.CutPrefix(v, "SERF_ENCRYPT_KEY=")
 		if hint := keyhint.Misformatted(value); found && hint != "" && c.EncryptKey == "" && c.KeyringFile == "" {
