@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -105,7 +106,9 @@ func isForeign(path string) bool {
 	}
 	defer f.Close()
 	head, _ := io.ReadAll(io.LimitReader(f, keyUsageFileBytesMax))
-	text := strings.Join(strings.Fields(strings.Trim(string(head), "\x00\xff")), "")
+	// A sector that a crash has left unwritten reads as one of these bytes.
+	head = slices.DeleteFunc(head, func(b byte) bool { return b == 0 || b == 0xff })
+	text := strings.Join(strings.Fields(string(head)), "")
 	return text != "" && (text[0] != '{' || strings.Contains(text, `:"`))
 }
 
