@@ -132,7 +132,9 @@ func (s *slot) Run(stop context.Context) runlink.Exit {
 	r.collector, r.program, r.stuck = &s.output, &j.program, &j.stuck
 	out := h.run(ctx, r)
 	h.count(j, out, time.Since(j.begun))
-	h.logOutput(script, kind, out)
+	if !s.script.IsPrivate { // a shell repeats the line that has failed, with its secret
+		h.logOutput(script, kind, out)
+	}
 	if out.err == nil {
 		return runlink.Exit{}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"serf/agent/internal/runlink"
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // directResult is the result of a script with its output.
@@ -104,6 +105,18 @@ func TestRunAddsANewlineOnlyToText(t *testing.T) {
 			}
 			slot.Release()
 		}
+	}
+}
+
+func TestOutputOfARunWithAPrivatePayloadIsNotLogged(t *testing.T) {
+	w := start(t, Options{}, "run:sh=cat; exit 1")
+	for payload, isPrivate := range map[string]bool{"public": false, "hunter2": true} {
+		slot := w.ForRuns().Reserve(runlink.Script{Name: "sh", Signer: "alice", Payload: []byte(payload), IsPrivate: isPrivate})
+		slot.Run(t.Context())
+		output, _ := slot.Output()
+		slot.Release()
+		testutil.Want(t, "output", string(output), payload+"\n")
+		testutil.Want(t, "the log has "+payload, strings.Contains(w.logText(), payload), !isPrivate)
 	}
 }
 

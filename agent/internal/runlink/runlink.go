@@ -121,6 +121,8 @@ type Script struct {
 	Payload  []byte
 	Signer   string // empty for a handler with the filter query:NAME
 	Origin   Origin
+	// IsPrivate means that Payload may be a secret, so the script's output is not logged.
+	IsPrivate bool
 	// ReleaseKind is release.Script.Kind. It is empty in a run.
 	ReleaseKind string
 	// Exclusive means that no other script of the handler runs until the slot is released.

@@ -131,7 +131,8 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		return true
 	}
 	r.slot = s.scripts.Reserve(runlink.Script{
-		Name: r.name, ID: r.id, Payload: in.Payload, Signer: signer, Origin: in.origin, Exclusive: in.WaitHealthy > 0,
+		Name: r.name, ID: r.id, Payload: in.Payload, IsPrivate: in.IsPrivate,
+		Signer: signer, Origin: in.origin, Exclusive: in.WaitHealthy > 0,
 	})
 	if r.slot == nil {
 		return false
