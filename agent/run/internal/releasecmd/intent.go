@@ -53,17 +53,20 @@ func (i intent) describeChange() string {
 	return fmt.Sprintf("replace %s with %s on %s.", i.wanted, i.version, servers)
 }
 
-// describeRepeat is for a job that always releases "latest". A script that has that name in its
-// cache restarts the old build, and the release succeeds.
+// describeRepeat is for a release of the wanted version, as by a job that always releases "latest",
+// or at the end of a canary. A script that has that name in its cache may restart the old build.
 func (i intent) describeRepeat() string {
-	const remedy = " already; if this is a new build, give it a new name."
+	const remedy = "; if this is a new build, give it a new name."
+	hasOther := slices.ContainsFunc(i.servers, func(name string) bool { return i.statuses[name].Version != i.version })
 	switch {
-	case slices.ContainsFunc(i.servers, func(name string) bool { return i.statuses[name].Version != i.version }):
+	case i.version != i.wanted, hasOther && i.isRollback:
 		return ""
+	case hasOther:
+		return " Servers that have a copy of " + i.version + " reuse it" + remedy
 	case len(i.servers) == 1:
-		return " That server has " + i.version + remedy
+		return " That server has " + i.version + " already" + remedy
 	}
-	return " All of them have " + i.version + remedy
+	return " All of them have " + i.version + " already" + remedy
 }
 
 func (i intent) describeDrains(balancers []string) string {

@@ -62,7 +62,7 @@ func TestPlanSaysWhatChanges(t *testing.T) {
 		canary := s.Release("v2")
 		canary.Canaries = []string{"n1"}
 		wantPlan(s, canary, "install v2 only on n1, and commit nothing.", noTag)
-		wantPlan(s, canary, "install v2 only on n1, and commit nothing. That server has v2"+newName, noTag)
+		wantPlan(s, canary, "install v2 only on n1, and commit nothing.", noTag) // with the published build
 		wantPlan(s, s.Release("v2"), "replace v1 with v2 on 2 servers.", noTag)
 		wantPlan(s, s.Release("v1"), "roll back from v2 to v1 on 2 servers."+nothingUndoes, noTag)
 		wantPlan(s, s.Release("v2"), "replace v1 with v2 on 2 servers.", noTag) // a second try
@@ -77,7 +77,8 @@ func TestPlanNamesWhoConfirmsDrains(t *testing.T) {
 		wantPlan(s, s.Release("v1"), "install v1 on 2 servers.", confirmed+".")
 		wantPlan(s, s.Release("v2"), "replace v1 with v2 on 2 servers.", confirmed+".")
 		s.CancelAfterFirst("v3")
-		wantPlan(s, s.Release("v2"), "install v2 on 2 servers.", confirmed+", except on n0 (going back).")
+		wantPlan(s, s.Release("v2"), "install v2 on 2 servers. Servers that have a copy of v2 reuse it; "+
+			"if this is a new build, give it a new name.", confirmed+", except on n0 (going back).")
 
 		s.Change(func() { s.Servers[0].Broken, s.Servers[1].Broken = "v2", "v2" })
 		s.Pass(time.Minute)
