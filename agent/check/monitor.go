@@ -247,14 +247,14 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 	c, addr, timeout := s.check, netip.AddrPortFrom(m.host.Unmap(), s.port), m.interval
 	m.mu.Unlock()
 	start := time.Now()
-	failure := s.within(ctx, timeout, func(ctx context.Context) error { return m.attempt(c, ctx, addr) })
+	result := s.within(ctx, timeout, func(ctx context.Context) error { return m.attempt(c, ctx, addr) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if ctx.Err() != nil {
 		// The attempt was aborted, or has tested a previous port, check or release.
 		return false
 	}
-	failure = s.resolve(failure)
+	failure := s.resolve(result)
 	r, ok := errors.AsType[redirect](failure)
 	if ok {
 		// A proxy that redirects to HTTPS passes even while the application is down.
@@ -269,6 +269,7 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 		s.hurriedAt = time.Now()
 	}
 	changed = s.record(start, failure)
+	s.noteServerError(result)
 	hasNewCause := s.cause.observe(failure)
 	if changed || (hasNewCause && s.status.IsDown()) {
 		m.logStatus(s)

@@ -113,3 +113,13 @@ func (s *service) resolve(result error) error {
 	// A path that has never worked may reject only the check, as with an unknown host name.
 	return f.via
 }
+
+// noteServerError records a status of 500 or more after a redirect that has passed. Suppose that the
+// agent restarts while the application is broken: the path has never worked, but a broken fix must
+// still not be committed.
+func (s *service) noteServerError(result error) {
+	_, isFollowed := errors.AsType[followed](result)
+	if status, _ := errors.AsType[badStatus](result); isFollowed && !s.hasWorked && status >= http.StatusInternalServerError {
+		s.status.ExitedAt, s.status.Reason = time.Now(), result.Error()
+	}
+}

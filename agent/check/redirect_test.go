@@ -113,3 +113,14 @@ func TestFailureAfterARedirectCountsOnceThePathHasWorked(t *testing.T) {
 		})
 	}
 }
+
+func TestServerErrorAfterARedirectCountsAgainstAReleaseFromTheStart(t *testing.T) {
+	for status, counts := range map[badStatus]bool{400: false, 403: false, 500: true, 503: true} {
+		broken := func(context.Context) error { return followed{"https://a/up", status} }
+		withFixture(t, broken, func(f *fixture) {
+			f.attempt(broken, broken, broken)
+			f.want("up", "port_http=80")
+			testutil.Want(t, "an exit after "+status.Error(), !f.monitor.Statuses()[0].ExitedAt.IsZero(), counts)
+		})
+	}
+}
