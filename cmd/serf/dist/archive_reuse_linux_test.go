@@ -125,6 +125,16 @@ func TestOnlyAComparisonCanDoWithoutTheArchive(t *testing.T) {
 	}
 }
 
+func TestDamagedArchiveOfACommittedVersionFails(t *testing.T) {
+	s := newServer(t)
+	s.install("http", "v1")
+	fixed := s.archive("index.php", "fix")
+	s.publish(fixed[:len(fixed)-4])
+	s.kind = "same"
+	s.wantFailure("http", "v1", "cannot unpack v1")
+	s.want("wc -l <restarts", "1")
+}
+
 func TestComparisonGivesUpOnAHungDownload(t *testing.T) {
 	s := newServer(t)
 	s.install("http", "v1")
