@@ -114,8 +114,9 @@ func TestShopBehindARedirectRejectsABrokenVersion(t *testing.T) {
 	}
 }
 
-// If another program had the port, the commands of a CI job could reach another cluster.
-func TestTunnelOfTheManualFailsIfItsPortIsTaken(t *testing.T) {
+// Through a TCP port, other users could use the tunnel, and the commands of a CI job could reach the
+// agent of another cluster.
+func TestTunnelOfTheManualIsPrivate(t *testing.T) {
 	t.Parallel()
 	for page, calls := range map[string]string{"security.md": "", "ansible.md": "release\n"} {
 		t.Run(page, func(t *testing.T) { testTunnel(t, testutil.ManualExample(t, "../../../docs/"+page, "ssh "), calls) })
@@ -135,8 +136,8 @@ func testTunnel(t *testing.T, block, calls string) {
 		echo "lb1 $(cat id_ed25519.pub)" >known_hosts
 		/usr/sbin/sshd -f /dev/null -h $PWD/id_ed25519 -o ListenAddress=127.0.0.1 -o UsePAM=yes -E /root/sshd.log`)
 	h.waitFor("ssh lb1 serf members")
-	h.wants(h.run("if "+tunnel+"; then exit 1; fi; cat /root/ssh.log"), "Address already in use")
-	h.run("systemctl stop serf; " + tunnel)
-	h.wants(h.run("if "+tunnel+"; then exit 1; fi; cat /root/ssh.log"), "Address already in use")
-	testutil.Want(t, "calls of bin/serf", h.run("cat /root/calls"), calls)
+	h.run(tunnel + "; " + tunnel) // the second one takes over the socket
+	h.wants(h.run(`socket=$(find /root -name serf.sock); stat -c %a $socket; serf members -rpc-addr=unix://$socket`), "600", "alive")
+	h.wants(h.run("rm /root/.ssh/authorized_keys; if "+tunnel+"; then exit 1; fi; cat /root/ssh.log"), "denied")
+	testutil.Want(t, "calls of bin/serf", h.run("cat /root/calls"), calls+calls)
 }
