@@ -208,15 +208,15 @@ func TestAgentReturnsToItsPublicAddressAfterATunnel(t *testing.T) {
 		n.Plug(h, "eth0", prefix)
 		return h
 	}
-	m := &move{t: t, web: startOn(t, ours, hostWith(public, "203.0.113.2/24"), "web", 7946)}
+	m := &move{t: t, web: startOn(t, ours, hostWith(public, "203.0.113.2/24"), "web", 7946, causeKey)}
 	tunnel.Plug(m.web.Host, "wg0", "100.64.0.2/24")
-	m.members = []*agent{startOn(t, ours, hostWith(tunnel, "100.64.0.3/24"), "far", 7946, "-retry-join=100.64.0.2")}
+	m.members = []*agent{startOn(t, ours, hostWith(tunnel, "100.64.0.3/24"), "far", 7946, causeKey, "-retry-join=100.64.0.2")}
 	m.web.AwaitLog(t, "advertised address changed to 100.64.0.2")
 	m.wantAgreement("100.64.0.2")
 	m.members[0].Kill()
 	m.web.Host.IP("link del wg0")
 	m.web.AwaitLog(t, "host no longer has the advertised address")
-	m.members = []*agent{startOn(t, ours, hostWith(public, "203.0.113.3/24"), "near", 7946, "-retry-join=203.0.113.2")}
+	m.members = []*agent{startOn(t, ours, hostWith(public, "203.0.113.3/24"), "near", 7946, causeKey, "-retry-join=203.0.113.2")}
 	m.web.AwaitLog(t, "advertised address changed to 203.0.113.2")
 	m.wantAgreement("203.0.113.2")
 }
