@@ -27,6 +27,10 @@ type Packet struct {
 	From netip.AddrPort // IPv4 addresses are in 4-byte form
 	At   time.Time      // when the system call that read it returned
 	Data []byte         // 1 to 65535 bytes, in a buffer of the Batch
+
+	// Waited is the time in the socket before At, or 0 if it is not known. It includes any step of
+	// the wall clock.
+	Waited time.Duration
 }
 
 // Batch is a list of received packets with the buffers for their data.

@@ -28,14 +28,30 @@ type receiver struct {
 	msgs  [BatchLen]mmsghdr
 	iovs  [BatchLen][2]unix.Iovec
 	names [BatchLen]unix.RawSockaddrInet6 // also used for IPv4
-	rest  []byte                          // restBytes for each message; nil after free
-	dirty bool                            // the last batch had a long packet, so rest uses memory
+	times [BatchLen]timestamp
+	rest  []byte // restBytes for each message; nil after free
+	dirty bool   // the last batch had a long packet, so rest uses memory
 	zones zones
 
 	// Argument and results of call.
 	vlen  int
 	got   int
 	errno syscall.Errno
+}
+
+// timestamp is the control message of SO_TIMESTAMP: when the kernel has received a packet.
+type timestamp struct {
+	unix.Cmsghdr
+	at unix.Timeval
+}
+
+// waited returns the time from the arrival of packet i until now, or 0 if it is not known.
+func (r *receiver) waited(i int, now time.Time) time.Duration {
+	t := &r.times[i]
+	if r.msgs[i].hdr.Controllen == 0 || t.Level != unix.SOL_SOCKET || t.Type != unix.SCM_TIMESTAMP {
+		return 0
+	}
+	return max(0, now.Sub(time.Unix(t.at.Unix())))
 }
 
 func (r *receiver) init(raw syscall.RawConn, stats *Counters) (err error) {
@@ -47,12 +63,16 @@ func (r *receiver) init(raw syscall.RawConn, stats *Counters) (err error) {
 	}
 	// With huge pages, one long packet would use 2 MiB. Kernels without huge pages return an error.
 	_ = unix.Madvise(r.rest, unix.MADV_NOHUGEPAGE)
+	_ = raw.Control(func(fd uintptr) { // after an error, packets have no time
+		_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TIMESTAMP, 1)
+	})
 	for i := range r.msgs {
 		iov := &r.iovs[i]
 		iov[1].Base = &r.rest[i*restBytes]
 		iov[1].SetLen(restBytes)
 		hdr := &r.msgs[i].hdr
 		hdr.Name = (*byte)(unsafe.Pointer(&r.names[i]))
+		hdr.Control = (*byte)(unsafe.Pointer(&r.times[i]))
 		hdr.Iov = &iov[0]
 		hdr.SetIovlen(len(iov))
 	}
@@ -80,6 +100,7 @@ func (r *receiver) read(b *Batch) error {
 		iov.Base = &b.slots[i*slotBytes]
 		iov.SetLen(slotBytes)
 		r.msgs[i].hdr.Namelen = unix.SizeofSockaddrInet6
+		r.msgs[i].hdr.SetControllen(int(unsafe.Sizeof(r.times[i])))
 	}
 	if err := r.raw.Read(r.call); err != nil {
 		return err
@@ -122,6 +143,7 @@ func (r *receiver) deliver(b *Batch, at time.Time) {
 			large = true
 		}
 		b.commit(r.zones.addrPort(&r.names[i]), at, head, rest)
+		b.Packets[len(b.Packets)-1].Waited = r.waited(i, at)
 	}
 	r.releaseUnused(large)
 }

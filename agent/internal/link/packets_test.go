@@ -18,7 +18,7 @@ func TestInboxKeepsOrderAndBounds(t *testing.T) {
 	in := newInbox()
 	from := netip.MustParseAddrPort("10.0.0.1:7946")
 	put := 0
-	for count := testutil.LoopLimit(t, 100_000); in.put(from, time.Unix(int64(put), 0), []byte{byte(put), byte(put >> 8)}); count() {
+	for count := testutil.LoopLimit(t, 100_000); in.put(Message{From: from, At: time.Unix(int64(put), 0), Body: []byte{byte(put), byte(put >> 8)}}); count() {
 		put++
 	}
 	if put != inboxMessagesMax {
@@ -39,7 +39,7 @@ func TestInboxKeepsOrderAndBounds(t *testing.T) {
 	if len(m.messages) != put || start != len(m.body) {
 		t.Errorf("%d messages and %d bytes, want %d and %d", len(m.messages), start, put, len(m.body))
 	}
-	if !in.put(from, time.Time{}, []byte{1}) {
+	if !in.put(Message{From: from, Body: []byte{1}}) {
 		t.Error("an emptied inbox rejects a message")
 	}
 }
@@ -48,14 +48,14 @@ func TestInboxBoundsBytesAndReleasesMemory(t *testing.T) {
 	in := newInbox()
 	large := make([]byte, 60<<10)
 	n := 0
-	for count := testutil.LoopLimit(t, 100_000); in.put(netip.AddrPort{}, time.Time{}, large); count() {
+	for count := testutil.LoopLimit(t, 100_000); in.put(Message{Body: large}); count() {
 		n++
 	}
 	if n*len(large) > inboxBytesMax || (n+1)*len(large) <= inboxBytesMax {
 		t.Errorf("%d messages of %d bytes fit into %d", n, len(large), inboxBytesMax)
 	}
 	burst := in.swap(messageBatch{})
-	if !in.put(netip.AddrPort{}, time.Time{}, make([]byte, inboxBytesMax+1)) {
+	if !in.put(Message{Body: make([]byte, inboxBytesMax+1)}) {
 		t.Error("an empty inbox rejects a large message")
 	}
 	in.swap(burst)
@@ -70,7 +70,7 @@ func TestInboxReusesItsBuffers(t *testing.T) {
 	var m messageBatch
 	round := func() {
 		for range 10 {
-			in.put(netip.AddrPort{}, time.Time{}, message)
+			in.put(Message{Body: message})
 		}
 		m = in.swap(m)
 	}
@@ -84,11 +84,11 @@ func TestInboxReusesItsBuffers(t *testing.T) {
 // The packet reader waits for free space in the inbox, and must stop nevertheless.
 func TestReaderStopsWithAFullInbox(t *testing.T) {
 	in := newInbox()
-	for count := testutil.LoopLimit(t, 100_000); in.put(addr(9), time.Time{}, []byte{77}); count() {
+	for count := testutil.LoopLimit(t, 100_000); in.put(Message{From: addr(9), Body: []byte{77}}); count() {
 	}
 	stopping := make(chan struct{})
 	close(stopping)
-	if in.putWait(stopping, addr(9), time.Time{}, []byte{77}) {
+	if in.putWait(stopping, Message{From: addr(9), Body: []byte{77}}) {
 		t.Error("there was room in a full inbox")
 	}
 }
@@ -96,7 +96,7 @@ func TestReaderStopsWithAFullInbox(t *testing.T) {
 // The messages that do not fit into the inbox wait in the socket buffer, and none is lost.
 func TestFullInboxBlocksReader(t *testing.T) {
 	withPair(t, func(t *testing.T, p *pair) {
-		for count := testutil.LoopLimit(t, 100_000); p.server.inbox.put(addr(9), time.Now(), []byte{77}); count() {
+		for count := testutil.LoopLimit(t, 100_000); p.server.inbox.put(Message{From: addr(9), At: time.Now(), Body: []byte{77}}); count() {
 		}
 		testutil.Require(t, p.client.Send(addr(1), ping))
 		synctest.Wait()
