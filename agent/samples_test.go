@@ -51,9 +51,9 @@ func TestMessagesHaveTheSizesOfHashiCorpSerf(t *testing.T) {
 		testutil.Require(t, agents[0].UserEvent(t.Context(), "e", make([]byte, 100), false))
 		w.pass(time.Second)
 		for i, name := range []string{"serf.msgs.sent", "serf.msgs.received"} {
-			// Debian's serf reports this size for the same event.
-			if got := slices.Compact(takeSamples(agents[i])[name]); !slices.Equal(got, []float64{131}) {
-				t.Errorf("%s: got %v, want 131", name, got)
+			// Debian's serf reports 131 bytes for the same event, which has no stamp there.
+			if got := slices.Compact(takeSamples(agents[i])[name]); !slices.Equal(got, []float64{131 + 11}) {
+				t.Errorf("%s: got %v, want 142", name, got)
 			}
 		}
 	})

@@ -25,6 +25,9 @@ type PendingEvent struct {
 	Name     string
 	Payload  []byte
 	Coalesce bool // receivers may drop it if there is a newer event with its name
+
+	stamp    uint64 // see UserEvents.Stamp
+	accepted span
 }
 
 func (e *PendingEvent) message(ltime uint64) *UserMessage {

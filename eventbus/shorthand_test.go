@@ -50,3 +50,9 @@ func (q *Queries) Outstanding(id QueryID) []*Member {
 	}
 	return members
 }
+
+// MergeMessage is ArriveInState with the results that most tests compare.
+func (u *UserEvents) MergeMessage(m *UserMessage) (e Event, isNew bool, err error) {
+	a, err := u.ArriveInState(m)
+	return a.Event, a.Deliver, err
+}

@@ -72,6 +72,17 @@ func (c *Cluster) Leave(now time.Time, token Token) error {
 	return nil
 }
 
+// Flush passes the local user events that no peer has confirmed to a peer, for a stop without a
+// Leave. Done follows within a second.
+func (c *Cluster) Flush(now time.Time, token Token) {
+	if c.env.State() != StateAlive || c.leave.InProgress() || c.events.IsFlushed() {
+		c.env.Done(Done{Token: token})
+		return
+	}
+	c.leave.StartFlush(now, token)
+	c.endInput(now)
+}
+
 // SetLeaveDeadline announces when the driver will stop a leave, which may already be in progress.
 // The leave then waits for a peer to take the events of an outage only for as long as it can still
 // end in time. Its other steps may exceed the deadline.

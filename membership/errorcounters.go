@@ -20,6 +20,7 @@ func (s *Stats) ErrorCounters(yield func(name string, n uint64)) {
 		{"events_replaced", s.EventsReplaced},
 		{"other_clusters", w.OtherClusters},
 		{"queries_too_old", q.Old},
+		{"queries_expired", q.Expired},
 		{"strangers_refused", q.AckRefused + q.RelayRefused + q.AnswerStrange},
 		{"strangers_passed_over", w.ProbesPassedOver}, // also after a failure in a new cluster
 		{"members_refused", w.AliveVersions + w.AliveName + w.AliveMeta + w.AliveAddress + w.AliveRefused},

@@ -7,6 +7,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/internal/checker"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -52,7 +53,11 @@ func (h *host) drain() {
 
 // tally counts an event that the host's application receives, and responds to queries.
 func (h *host) tally(e eventbus.Event) {
-	h.world.see(Sight{Kind: SawEvent, Host: h.index, Life: h.lives, Event: &e})
+	sight := Sight{Kind: SawEvent, Host: h.index, Life: h.lives, Event: &e}
+	if e.Name == checker.EqualName {
+		sight.Stamp = h.cluster.EventStamp(&e)
+	}
+	h.world.see(sight)
 	switch e.Type {
 	case eventbus.User:
 		h.heard[e.Name]++
@@ -117,6 +122,7 @@ func (h *host) sendPacket(e *swim.Effect) {
 		return // no host has this address
 	}
 	to, f := &w.hosts[i], w.Network.draw(&w.dice, h.index, i)
+	f.lost = f.lost && to != h // a packet to the local address does not leave the host
 	size := len(e.Batch.Body) + 2*e.Batch.Len() + 2
 	if limit := w.Network.PacketBytesMax; limit > 0 && size > limit {
 		f.lost = true
@@ -189,7 +195,8 @@ func (h *host) receive(from netip.AddrPort, message []byte) {
 				t.message(h.index, message)
 			}
 		}
-		_ = h.cluster.HandlePacket(h.now(), from, message) // the member counts rejected messages
+		// The member counts rejected messages.
+		_ = h.cluster.HandlePacketAfter(h.now(), from, message, h.inbox.waited)
 		h.drain()
 	}
 }

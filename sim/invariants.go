@@ -78,7 +78,7 @@ func (w *World) plain(s *Sight) *checker.Sight {
 	w.watch.converted = s == &w.watch.now
 	*p = checker.Sight{
 		Kind: s.Kind, At: s.At, Host: s.Host, Life: s.Life, Member: s.Member, Was: s.Was, Is: s.Is, StatusIs: s.StatusIs,
-		Event: s.Event, Query: s.Query, Clocks: s.Clocks, Floor: s.Floor, Stats: s.Stats, Inbox: s.Inbox,
+		Event: s.Event, Stamp: s.Stamp, Query: s.Query, Clocks: s.Clocks, Floor: s.Floor, Stats: s.Stats, Inbox: s.Inbox,
 		Recovered: s.Recovered, OnlyNew: s.OnlyNew, Late: s.Late, Step: s.Step,
 	}
 	if s.Cause.Kind == CauseMessage {

@@ -76,6 +76,7 @@ type Sight struct {
 	Was, Is             Known
 	StatusWas, StatusIs membership.Status
 	Event               *eventbus.Event
+	Stamp               uint64 // of an event from World.EqualEvent
 	Query               *membership.QueryParams
 	Clocks, Floor       Clocks
 	Stats               *membership.Stats
@@ -87,6 +88,8 @@ type Sight struct {
 	Step                time.Duration
 	Cause               Cause // the last input before the change
 }
+
+func (s *Sight) eventID() string { return (&checker.Sight{Event: s.Event, Stamp: s.Stamp}).EventID() }
 
 // String describes s in one line.
 func (s *Sight) String() string {
@@ -105,9 +108,9 @@ func (s *Sight) String() string {
 	case SawStatus:
 		return head + fmt.Sprintf("n%05d %v -> %v", s.Member, s.StatusWas, s.StatusIs)
 	case SawEvent:
-		return head + fmt.Sprintf("receives %s %q ltime %d", s.Event.Type, checker.EventID(s.Event), s.Event.LTime)
+		return head + fmt.Sprintf("receives %s %q ltime %d", s.Event.Type, s.eventID(), s.Event.LTime)
 	case SawSend:
-		return head + fmt.Sprintf("sends %q", checker.EventID(s.Event))
+		return head + fmt.Sprintf("sends %q", s.eventID())
 	case SawQuery:
 		return head + fmt.Sprintf("sends the query %q to %v", s.Query.Name, s.Query.Nodes)
 	case SawStep:

@@ -10,6 +10,7 @@ import (
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim/internal/checker"
+	"serf/swim"
 	"serf/transport/envelope"
 )
 
@@ -213,8 +214,34 @@ func (w *World) Calm() { w.see(Sight{Kind: SawCalm}) }
 // connections from then on.
 func (w *World) Crash(i int) { w.hosts[i].crash() }
 
+// Stop stops the agent of host i without a leave, as SIGTERM does: it first passes its user events to
+// a peer. done, unless nil, gets the final counters.
+func (w *World) Stop(i int, done func(membership.Stats)) error {
+	h := &w.hosts[i]
+	exit := func() {
+		h.cluster.Shutdown(h.now())
+		stats := h.cluster.Stats()
+		h.crash()
+		if done != nil {
+			done(stats)
+		}
+	}
+	return h.command(func(c *membership.Cluster, now time.Time) error {
+		c.Flush(now, h.token(func(*membership.Done) { h.later(w.clock.now, exit) }))
+		return nil
+	})
+}
+
+// PingSelf makes host i ping its own address, as an agent does to test that address.
+func (w *World) PingSelf(i int) error {
+	h := &w.hosts[i]
+	return h.command(func(c *membership.Cluster, now time.Time) error {
+		return c.TestPath(now, h.token(nil), swim.PathTest{To: h.addr(), Timeout: time.Second})
+	})
+}
+
 // StepClock moves the wall clock of host i by d, until its next start. That affects only the ages
-// of user events.
+// and stamps of user events.
 func (w *World) StepClock(i int, d time.Duration) {
 	if h := &w.hosts[i]; h.up {
 		h.stepped += d
@@ -328,14 +355,8 @@ func (w *World) Deploy(i int, name, version string) error {
 }
 
 // EqualEvent sends a user event that always has the same name and payload. The checkers tell these
-// apart by their Lamport times. It returns an error if that time is not known yet, because the
-// event would have to wait for others.
-func (w *World) EqualEvent(i int) error {
-	if s, up := w.Stats(i); up && s.EventsWaiting+s.EventQueue >= eventbus.InFlightMax {
-		return fmt.Errorf("sim: %s has too many events to send", w.Name(i))
-	}
-	return w.send(i, checker.EqualName, nil, false)
-}
+// apart by their stamps.
+func (w *World) EqualEvent(i int) error { return w.send(i, checker.EqualName, nil, false) }
 
 func (w *World) send(i int, name string, payload []byte, coalesce bool) error {
 	h := &w.hosts[i]
@@ -344,7 +365,7 @@ func (w *World) send(i int, name string, payload []byte, coalesce bool) error {
 		err := c.UserEvent(now, name, payload, coalesce)
 		if err == nil {
 			e := &eventbus.Event{Type: eventbus.User, Name: name, LTime: ltime, Payload: payload, Coalesce: coalesce}
-			w.see(Sight{Kind: SawSend, Host: i, Life: h.lives, Event: e})
+			w.see(Sight{Kind: SawSend, Host: i, Life: h.lives, Event: e, Stamp: c.EventStamp(nil)})
 		}
 		return err
 	})

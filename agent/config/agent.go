@@ -54,7 +54,7 @@ func (c Config) Agent(r Resolved, keys [][]byte, log *journal.Journal) (agent.Co
 		SnapshotPath: c.SnapshotPath, RejoinAfterLeave: c.RejoinAfterLeave, Seeds: slices.Concat(c.StartJoin, c.RetryJoin), Keyring: ring}
 	out.AdvertiseNetwork = c.network()
 	out.Cluster.IgnoreMissed = len(out.Seeds) > 0 && !c.ReplayOnJoin
-	out.Cluster.ReplayMissed = c.ReplayOnJoin
+	out.Cluster.ReplayMissed, out.Cluster.Discovers = c.ReplayOnJoin, c.Discover != ""
 	// JoinWarnings names the invalid ones.
 	out.Seeds = slices.DeleteFunc(out.Seeds, func(addr string) bool { return agent.ValidateJoinAddr(addr) != nil })
 	return out, nil

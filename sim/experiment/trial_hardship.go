@@ -116,7 +116,11 @@ func (h *hardships) begin(w *sim.World, seed uint64) (end func()) {
 		})
 	}
 	if h.equal {
-		repeat(equalGap, func(host int) { _ = w.EqualEvent(host) }) // it may be down or busy
+		// The hosts may be down or busy.
+		repeat(equalGap, func(host int) {
+			_, _ = w.EqualEvent(host), w.EqualEvent(rng.IntN(w.Hosts()))
+			_ = w.PingSelf(host)
+		})
 	}
 	return func() {
 		ended = true

@@ -196,6 +196,9 @@ var timesOfDay = []string{
 	"agent/internal/release/server.go: time.UnixMilli",
 	"agent/internal/release/server.go: time.UnixMilli(r.Released).UTC",
 	"agent/internal/release/server.go: time.UnixMilli(r.Released).UTC().Format",
+	"membership/internal/delivery/events.go: now.UnixNano", // seeds the noise of stamps
+	"transport/receive_linux.go: time.Unix",                // the kernel's time of arrival; a stall limits its effect
+	"transport/receive_linux.go: t.at.Unix",
 }
 
 // readings are the methods of time.Time that drop the monotonic reading or use the time of day, and

@@ -16,6 +16,7 @@ import (
 type backlog struct {
 	resumed   bool // the snapshot shows that this member was part of a cluster before
 	announced bool // see Config.IgnoreMissed
+	discovers bool // see Config.Discovers
 	joined    bool // a Join has succeeded
 	replayed  bool // old events are delivered
 	declined  bool // a Join has ignored them
@@ -31,6 +32,7 @@ func newBacklog(cfg *env.Settings, user *eventbus.UserEvents) backlog {
 	b := backlog{
 		resumed:   wasInCluster || hadEvents,
 		announced: cfg.IgnoreMissed,
+		discovers: cfg.Discovers,
 	}
 	if !cfg.IgnoreMissed && (b.resumed || cfg.ReplayMissed) {
 		b.request(user)
@@ -62,7 +64,7 @@ func (b *backlog) request(user *eventbus.UserEvents) []eventbus.Event {
 func (b *backlog) decline(user *eventbus.UserEvents, clock uint64, first bool) {
 	b.replayed, b.declined = false, true
 	user.SetReplay(0)
-	if b.announced && (first || !b.joined) {
+	if b.discovers || (b.announced && (first || !b.joined)) {
 		// This is the configured join of the start, which may have taken minutes of retries. A
 		// deploy that was sent meanwhile is meant for this member.
 		user.IgnoreBefore(clock)

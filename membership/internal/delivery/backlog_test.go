@@ -167,3 +167,18 @@ func TestOnlyANewMemberHasMissedNoEarlierEvents(t *testing.T) {
 		testutil.Want(t, what+": reports", len(p.Times("log missed")), want)
 	}
 }
+
+// A minute after its start, the member finds a host that has sent one event before that start, and
+// one since.
+func TestDiscoveryKeepsTheEventsSinceTheStart(t *testing.T) {
+	for discovers, want := range map[bool]uint64{true: 1, false: 0} {
+		p := parttest.New(2, func(c *env.Settings) { c.Discovers = discovers })
+		p.Wait(time.Minute)
+		p.Events.FollowClock(3)
+		p.Events.Merge(p.Now, []*wire.EventSlot{
+			{LTime: 1, Events: []wire.SlotEvent{{Name: "before", Age: 90_000}}},
+			{LTime: 2, Events: []wire.SlotEvent{{Name: "since", Age: 30_000}}},
+		}, 3, delivery.MergeOptions{IgnoreOld: true})
+		testutil.Want(t, fmt.Sprint("new events with discovery ", discovers), p.Env.Stats.StateEventNews, want)
+	}
+}

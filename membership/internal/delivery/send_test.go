@@ -14,7 +14,7 @@ import (
 
 func send(p *parttest.Parts, count int) {
 	for range count {
-		p.Events.Accept(eventbus.PendingEvent{Name: "own"})
+		p.Events.Accept(p.Now, eventbus.PendingEvent{Name: "own"})
 	}
 	p.Events.SendPending(p.Now)
 }
@@ -27,13 +27,14 @@ func TestLocalEventsAreReportedIfNoPeerMayHaveThem(t *testing.T) {
 		counters, effects string
 	}{
 		{"no sign", func(*parttest.Parts, []byte) {}, "EventLost×2", "log unsent"},
-		{"ack", func(p *parttest.Parts, _ []byte) { p.Events.OnAck() }, "", ""},
-		{"echo", func(p *parttest.Parts, sent []byte) { p.Events.OnMessage(p.Now, sent, 0) }, "", ""},
-		{"ack, far behind", func(p *parttest.Parts, _ []byte) { p.Events.FollowClock(20000); p.Events.OnAck() }, "EventLost×2", "log unsent"},
+		{"ack", func(p *parttest.Parts, _ []byte) { p.Events.OnAck(p.Now) }, "EventLost×2", "log unsent"},
+		{"ack of HashiCorp Serf", func(p *parttest.Parts, _ []byte) { p.Events.OnPlainAck() }, "", ""},
+		{"echo of one", func(p *parttest.Parts, sent []byte) { p.Events.OnMessage(p.Now, sent, 0) }, "EventLost", "log unsent"},
+		{"ack, far behind", func(p *parttest.Parts, _ []byte) { p.Events.FollowClock(20000); p.Events.OnAck(p.Now) }, "EventLost×2", "log unsent"},
 		{"unsent", func(p *parttest.Parts, _ []byte) { p.Events.DropUnsent(); p.Events.DropUnsent() }, "EventLost×2", "log unsent"},
 		{"unsent after gossiped ones", func(p *parttest.Parts, _ []byte) {
 			p.Gossiped(spread.Events)
-			p.Events.Accept(eventbus.PendingEvent{Name: "own"})
+			p.Events.Accept(p.Now, eventbus.PendingEvent{Name: "own"})
 			p.Events.DropUnsent()
 		}, "EventLost×3", "log unsent, log unsent"},
 	} {
@@ -48,13 +49,15 @@ func TestLocalEventsAreReportedIfNoPeerMayHaveThem(t *testing.T) {
 	}
 }
 
-func TestLoneMemberQueuesFewEventsForItsJoin(t *testing.T) {
+func TestLoneMemberGossipsFewEventsAfterContact(t *testing.T) {
 	for synced, want := range map[bool]int{false: eventbus.InFlightMax, true: 0} {
 		p := parttest.New(1)
 		if synced {
 			p.Env.MarkSynced()
 		}
 		send(p, 400)
+		testutil.Want(t, "queued before contact", p.Gossip.Len(spread.Events), 0)
+		p.Events.OnAck(p.Now)
 		testutil.Want(t, "queued", p.Gossip.Len(spread.Events), want)
 		testutil.Want(t, "pending", p.Events.Pending(), 0)
 		testutil.Want(t, "counters", p.Counted(), "EventUnheard×400")
@@ -63,7 +66,7 @@ func TestLoneMemberQueuesFewEventsForItsJoin(t *testing.T) {
 
 func TestFullPacerRejectsAndCountsEvents(t *testing.T) {
 	p := parttest.New(2)
-	for count := testutil.LoopLimit(t, 100_000); p.Events.Accept(eventbus.PendingEvent{Payload: make([]byte, 450)}) == nil; count() {
+	for count := testutil.LoopLimit(t, 100_000); p.Events.Accept(p.Now, eventbus.PendingEvent{Payload: make([]byte, 450)}) == nil; count() {
 	}
 	testutil.Want(t, "counters", p.Counted(), "EventRefused")
 }
@@ -92,7 +95,7 @@ func TestLeavingMemberExpectsNoSignOfItsEvents(t *testing.T) {
 func TestStopReportsUnsentEventsAndDeliversMemberEvents(t *testing.T) {
 	p := parttest.New(2, func(c *env.Settings) { c.CoalescePeriod, c.QuiescentPeriod = time.Hour, time.Hour })
 	p.Events.PushMember(p.Now, eventbus.Change{Type: eventbus.MemberUpdate, Member: p.Table.Member("m1")})
-	p.Events.Accept(eventbus.PendingEvent{Name: "own"})
+	p.Events.Accept(p.Now, eventbus.PendingEvent{Name: "own"})
 	p.Events.Stop(p.Now)
 	testutil.Want(t, "counters", p.Counted(), "EventLost")
 	testutil.Want(t, "effects", p.Did(), "log unsent, member-update")

@@ -144,7 +144,7 @@ func (js *Joiner) dialJoins(now time.Time) {
 // operator asks for a replay. But "serf join" with a member of the own cluster, as after a
 // partition, must ignore nothing: the events were meant for this member.
 func (js *Joiner) OptionsOf(x swim.Exchange, s *swim.State) delivery.MergeOptions {
-	o := delivery.MergeOptions{Joining: s.Join && x.IsAccepted()}
+	o := delivery.MergeOptions{Joining: s.Join && x.IsAccepted(), Replied: x.IsAccepted()}
 	if i := slices.IndexFunc(js.dials, func(d joinDial) bool { return d.exchange == x }); i >= 0 && s.Join {
 		d := &js.dials[i]
 		foreign := d.ignoreOld && !js.isOwnByAlias(d.join.targets[d.target], s.Members)
@@ -201,6 +201,18 @@ func (js *Joiner) OnMerged(members []swim.MemberState) {
 		d.ignoreOld = d.ignoreOld && !slices.ContainsFunc(members, func(m swim.MemberState) bool {
 			return swim.SameAddr(m.Info.Addr, d.join.targets[d.target].Addr)
 		})
+	}
+}
+
+// PushPullWithAny starts a push/pull with a random alive member.
+func (js *Joiner) PushPullWithAny(now time.Time) {
+	members := js.node.View().Members
+	first := js.env.Rand().IntN(len(members))
+	for i := range members {
+		m := &members[(first+i)%len(members)]
+		if m.Status == swim.Alive && m.Info.Name != js.env.Name() && js.node.PushPull(now, m.Info.Name) {
+			return
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership/internal/delivery"
+	"serf/membership/internal/effect"
 	"serf/membership/internal/env"
 	"serf/membership/internal/roster"
 	"serf/membership/internal/spread"
@@ -14,9 +15,8 @@ import (
 // handoverPingsMax is the number of alive members, and of failed ones, that are pinged at a time.
 const handoverPingsMax = 4
 
-// handover passes the local events of an outage, and large events that no peer has downloaded, to
-// one peer in push/pulls. It pings members until one acks, and then sends that member one part
-// after another.
+// handover passes the local events that no peer has confirmed to one peer in push/pulls. It pings
+// members until one acks, and then sends that member one part after another.
 //
 // An agent accepts a burst while it is cut off, and is stopped just when its link returns. A peer
 // would need seconds to notice that it lacks events, and does not fetch from a member that has
@@ -37,7 +37,33 @@ type handover struct {
 
 // isPending reports whether there are events to hand over, and members that may lack them.
 func (h *handover) isPending() bool {
-	return h.events.NeedsHandover() && (h.table.Failed() > 0 || h.table.OthersAlive(false))
+	return h.events.NeedsHandover() && h.hasPeers()
+}
+
+func (h *handover) hasPeers() bool { return h.table.Failed() > 0 || h.table.OthersAlive(false) }
+
+// flushTimeout is the longest delay of a stop without a leave.
+const flushTimeout = time.Second
+
+// StartFlush implements Cluster.Flush.
+func (l *Leaver) StartFlush(now time.Time, token effect.Token) {
+	at := l.env.At(now)
+	l.step, l.token, l.deadline, l.startedAt = flushing, token, at, at
+}
+
+func (l *Leaver) fireFlush(now time.Time) {
+	at, until := l.env.At(now), l.startedAt+int64(flushTimeout)
+	if at >= until || l.events.IsFlushed() || !l.handover.hasPeers() {
+		l.endFlush()
+		return
+	}
+	l.deadline = min(until, at+int64(pendingEventsInterval))
+	l.handover.proceed(now)
+}
+
+func (l *Leaver) endFlush() {
+	l.step, l.deadline = leaveNot, env.Never
+	l.env.Done(effect.Done{Token: l.token})
 }
 
 // proceed takes the next step, unless a push/pull is in progress.
@@ -71,7 +97,7 @@ func (h *handover) ping(now time.Time, status eventbus.Status) {
 // OnAck notes that the named member has acked a ping.
 func (l *Leaver) OnAck(now time.Time, name string) {
 	h := &l.handover
-	if l.step != leaveIntentQueued || !h.isActive || h.peer != nil {
+	if (l.step != leaveIntentQueued && l.step != flushing) || !h.isActive || h.peer != nil {
 		return
 	}
 	m := h.table.Member(name)

@@ -26,6 +26,7 @@ const (
 	leaveIntentQueued           // until the leave intent and pending user events have been sent
 	leaveGossiping              // until the failure detector has gossiped the departure
 	leavePropagating            // for LeavePropagateDelay, while others gossip it
+	flushing                    // not a leave: see StartFlush
 )
 
 // Detector is the part of swim.Node that announces the departure, and contacts a peer before that.
@@ -105,6 +106,9 @@ func (l *Leaver) SetDeadline(now, deadline time.Time) {
 // The leave intent is gossiped before the departure, so that peers report the member as left, and
 // not as failed. A lone member has no peer to tell, and does not wait.
 func (l *Leaver) Start(now time.Time, token effect.Token, joining bool) uint64 {
+	if l.step == flushing {
+		l.endFlush()
+	}
 	l.env.SetState(env.Leaving)
 	at, timeout := l.env.At(now), int64(l.cfg.BroadcastTimeout)
 	m := l.applyIntent(at)
@@ -172,6 +176,8 @@ func (l *Leaver) Fire(now time.Time) {
 		return
 	}
 	switch l.step {
+	case flushing:
+		l.fireFlush(now)
 	case leaveIntentQueued:
 		if until, endBy := l.awaitsEventsUntil(); at < until {
 			// A script sends an event and then stops the agent. The event must get out first.
@@ -252,11 +258,7 @@ func (l *Leaver) beginLeavePropagation(now time.Time) {
 
 // Stop aborts the leave, and reports the events that are lost with this member.
 func (l *Leaver) Stop() {
-	// A burst that waits for a fetch was never sent, and neither was a large event that no peer has
-	// downloaded. So a stop without a leave reports them, too.
-	if l.InProgress() || l.events.HasUnfetched() || l.events.HasUnconfirmed() || l.events.HasAbandoned() {
-		l.reportLostEvents()
-	}
+	l.reportLostEvents()
 	if l.InProgress() {
 		l.env.Done(effect.Done{Token: l.token, Err: effect.ErrStopped})
 	}

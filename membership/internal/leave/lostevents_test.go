@@ -30,7 +30,7 @@ func TestLeaveReportsEventsThatOthersMayLack(t *testing.T) {
 
 // The agent stops when its leave has taken too long.
 func TestAbortedLeaveReportsEventsThatOthersMayLack(t *testing.T) {
-	for leaving, want := range map[bool]string{true: "EventLost", false: ""} {
+	for leaving, want := range map[bool]string{true: "EventLost", false: "EventLost"} {
 		s := newScene(2)
 		s.sendEvent()
 		s.Gossiped(spread.Events)

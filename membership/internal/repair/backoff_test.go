@@ -8,6 +8,7 @@ import (
 	"serf/eventbus"
 	"serf/membership/internal/wire"
 	"serf/sim/testutil"
+	"serf/swim"
 )
 
 func TestOnlyRepairsWithoutNewsBackOff(t *testing.T) {
@@ -20,7 +21,6 @@ func TestOnlyRepairsWithoutNewsBackOff(t *testing.T) {
 		s.Node.Absent = true
 		for range 70 {
 			s.ack(1, otherMembers)
-			s.rp.OnPushPullFailed(nil)
 			s.rp.OnCompared(learned)
 			s.Wait(time.Second)
 		}
@@ -45,7 +45,7 @@ func TestFourEqualDigestsInARowEndTheBackoff(t *testing.T) {
 func TestOnlyFailuresInARowMakeTheClusterMixed(t *testing.T) {
 	s := newScene(2)
 	for range 5 {
-		s.rp.OnPushPullFailed(errRefused)
+		s.rp.OnPushPullFailed(s.Now, &swim.Event{Err: errRefused})
 		s.rp.OnCompared(false)
 	}
 	testutil.Want(t, "mixed", s.Env.HasPlainMembers(), false)
@@ -62,5 +62,38 @@ func TestEqualDigestsEndTheBackoffOfFetches(t *testing.T) {
 		}
 		s.ack(1, otherEvents)
 		testutil.Want(t, fmt.Sprint("fetches after ", equal, " equal digests"), len(s.Times("request")), want)
+	}
+}
+
+func TestPeerThatRefusesStreamsDelaysOnlyItself(t *testing.T) {
+	s := newScene(16)
+	fetchesFrom := func(member int) bool {
+		s.Did()
+		s.ack(member, otherEvents)
+		return len(s.Times("request")) > 0
+	}
+	for range 4 {
+		s.Wait(time.Second)
+		for member := 1; member <= 12; member++ {
+			testutil.Want(t, fmt.Sprint("fetch from member ", member), fetchesFrom(member), true)
+			s.finish(nil, errRefused)
+		}
+	}
+	testutil.Want(t, "fetch from a member that keeps refusing", fetchesFrom(12), false)
+	testutil.Want(t, "fetch from a member that has not refused", fetchesFrom(13), true)
+}
+
+func TestMemberWithoutStreamsDoesNotDialAfterEachAck(t *testing.T) {
+	s, fetches := newScene(200), 0
+	for member := 1; member < 200; member++ {
+		s.Did()
+		if s.ack(member, otherEvents); len(s.Times("request")) > 0 {
+			fetches++
+			s.finish(nil, errRefused)
+		}
+		s.Wait(time.Second)
+	}
+	if fetches > 50 {
+		t.Errorf("%d fetches after 199 acks", fetches)
 	}
 }

@@ -36,7 +36,7 @@ func (rp *Repairer) AppendDigest(dst, request []byte) []byte {
 	_, failed := rp.table.Sums()
 	d := wire.Digest{
 		Members: rp.MemberSum(), Failed: failed, Events: rp.events.Sum(from, to), From: from, To: to,
-		Intent: rp.members.intent, Plain: rp.env.PlainAcks(),
+		Intent: rp.members.intent, Plain: rp.env.PlainAcks(), Stamps: rp.events.StampSum(from, to),
 	}
 	if rp.env.Synced() {
 		d.Clocks = rp.Clocks()

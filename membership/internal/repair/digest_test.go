@@ -51,7 +51,7 @@ func TestClusterCountsAsMixedForThirtyAcks(t *testing.T) {
 	testutil.Want(t, "after the report of a peer", untilRepaired(), 29)
 	for range 4 {
 		testutil.Want(t, "mixed after few failures", s.Env.HasPlainMembers(), false)
-		s.rp.OnPushPullFailed(errRefused)
+		s.rp.OnPushPullFailed(s.Now, &swim.Event{Err: errRefused})
 	}
 	testutil.Want(t, "after four failures", untilRepaired(), 30)
 	s = newUnsynced(2)

@@ -39,13 +39,13 @@ func TestGapCountsAsMissedAfterSixteenAcks(t *testing.T) {
 	}
 }
 
-func TestLocalEventsAreNotLostAfterAnAck(t *testing.T) {
+func TestAckAloneConfirmsNoLocalEvent(t *testing.T) {
 	s := newScene(2)
-	s.Events.Accept(eventbus.PendingEvent{Name: "own"})
+	s.Events.Accept(s.Now, eventbus.PendingEvent{Name: "own"})
 	s.Events.SendPending(s.Now)
 	s.ack(1)
 	s.Events.CountUnheard("")
-	testutil.Want(t, "lost events", s.Env.Stats.EventLost, 0)
+	testutil.Want(t, "lost events", s.Env.Stats.EventLost, 1)
 }
 
 func TestAcksOfPlainMembersAlsoRevealMissedEvents(t *testing.T) {
@@ -62,7 +62,7 @@ func TestPeerWithoutDigestsGetsNoHandover(t *testing.T) {
 	s := newScene(2)
 	s.Node.IsRepaired = true
 	s.Depart(1, false)
-	s.Events.Accept(eventbus.PendingEvent{Name: "e"})
+	s.Events.Accept(s.Now, eventbus.PendingEvent{Name: "e"})
 	s.Events.SendPending(s.Now)
 	testutil.Want(t, "handover after the outage", s.Events.NeedsHandover(), true)
 	s.rp.OnDigest(s.Now, &swim.Event{Info: &swim.Info{Name: "m1"}})

@@ -21,7 +21,7 @@ func (s scene) ackUnknown(member int) {
 func uploading(t testing.TB, events int) scene {
 	s := newScene(12, func(c *env.Settings) { c.User.BytesMax = eventbus.UserBytesMax })
 	for range events {
-		testutil.Require(t, s.Events.Accept(eventbus.PendingEvent{Name: "large", Payload: make([]byte, 1500)}))
+		testutil.Require(t, s.Events.Accept(s.Now, eventbus.PendingEvent{Name: "large", Payload: make([]byte, 1500)}))
 	}
 	s.Events.SendPending(s.Now)
 	s.ackUnknown(1)
@@ -118,7 +118,6 @@ func TestUploadBeforeThePeersHistoryIsReported(t *testing.T) {
 	s, peer := uploading(t, 4), newScene(2)
 	peer.receive(peer.Settings.User.Window + 2)
 	s.finish(peer.replyTo(s), nil)
-	testutil.Want(t, "a stop would report events", s.Events.HasAbandoned(), true)
 	s.ackUnknown(1)
 	testutil.Want(t, "lost events", s.Env.Stats.EventLost, 2)
 	testutil.Want(t, "events of the peer", peer.Env.Stats.EventsFetched, 2)
@@ -138,7 +137,8 @@ func FuzzUpload(f *testing.F) {
 		key := s.Events.Unconfirmed(1)[0]
 		s.finish(peer.replyTo(s), nil)
 		delivered := peer.Env.Stats.EventsFetched
-		if s.unconfirmed() == 0 && !s.Events.HasAbandoned() && (peer.Events.Lacks(key) || peer.Events.Time() <= key.LTime) {
+		s.Events.OnAck(s.Now)
+		if s.unconfirmed() == 0 && s.Env.Stats.EventLost == 0 && (peer.Events.Lacks(key) || peer.Events.Time() <= key.LTime) {
 			t.Errorf("%x: the peer has confirmed an event that it lacks", body)
 		}
 		peer.replyTo(s)

@@ -54,7 +54,7 @@ func TestOnlySlotsWithContentAreKept(t *testing.T) {
 	testutil.Require(t, d.Err())
 	testutil.Want(t, "slots", len(got), 4)
 	testutil.Want(t, "PeerTime", PeerTime(got), 9)
-	testutil.Want(t, "events", fmt.Sprint(got[3].Events), "[{ [] true 1 2 3}]")
+	testutil.Want(t, "events", fmt.Sprint(got[3].Events), "[{ [] true 1 2 3 0}]")
 	d = NewDecoder("test", 1, []byte("\x01\x80"+slots[:len(slots)-1]), nil)
 	testutil.Want(t, "truncated slots", len(d.Slots()), 0)
 }
@@ -70,7 +70,7 @@ func TestAdditionalArrayElementsAreNotExtensions(t *testing.T) {
 	slots := d.Slots()
 	testutil.Require(t, d.Err())
 	testutil.Want(t, "PeerTime", PeerTime(slots), 0)
-	testutil.Want(t, "events", fmt.Sprint(slots[0].Events), "[{e [] false 0 0 0}]")
+	testutil.Want(t, "events", fmt.Sprint(slots[0].Events), "[{e [] false 0 0 0 0}]")
 }
 
 // The tags of thousands of members stay in memory.

@@ -14,6 +14,7 @@ type Digest struct {
 	Clocks   Clocks // zero before the first push/pull
 	Intent   uint64 // Lamport time of the latest intent that was gossiped
 	Plain    uint64 // acks for which the cluster counts as having members that cannot repair
+	Stamps   uint64 // hash of the stamps of the events in the range, or 0 if there are none
 }
 
 // Clocks are the Lamport times of the next intent, user event and query.
@@ -34,11 +35,16 @@ func DecodeDigestRequest(b []byte) (from, to uint64, ok bool) {
 //
 //	members:8  failed:4  events:8                                        big endian
 //	from  to − from  member clock  event clock  query clock  intent  plain    varints
+//	[stamps]                                                             varint
 func AppendDigest(dst []byte, d *Digest) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, d.Members)
 	dst = binary.BigEndian.AppendUint32(dst, d.Failed)
 	dst = binary.BigEndian.AppendUint64(dst, d.Events)
-	return appendVarints(dst, d.From, d.To-d.From, d.Clocks.Member, d.Clocks.Event, d.Clocks.Query, d.Intent, d.Plain)
+	dst = appendVarints(dst, d.From, d.To-d.From, d.Clocks.Member, d.Clocks.Event, d.Clocks.Query, d.Intent, d.Plain)
+	if d.Stamps != 0 {
+		dst = appendVarints(dst, d.Stamps)
+	}
+	return dst
 }
 
 // DecodeDigest returns false if b is empty or malformed. It ignores additional bytes.
@@ -47,8 +53,8 @@ func DecodeDigest(b []byte) (d Digest, ok bool) {
 		return d, false
 	}
 	d.Members, d.Failed, d.Events = binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:]), binary.BigEndian.Uint64(b[12:])
-	const required = 6 // all but plain
-	ok = readVarints(b[20:], &d.From, &d.To, &d.Clocks.Member, &d.Clocks.Event, &d.Clocks.Query, &d.Intent, &d.Plain) >= required
+	const required = 6 // up to intent
+	ok = readVarints(b[20:], &d.From, &d.To, &d.Clocks.Member, &d.Clocks.Event, &d.Clocks.Query, &d.Intent, &d.Plain, &d.Stamps) >= required
 	d.To += d.From
 	return d, ok
 }

@@ -38,8 +38,9 @@ func state(s swim.Status, incarnation uint32) Known { return Known{true, s, inca
 
 func user(name string) *eventbus.Event { return &eventbus.Event{Type: eventbus.User, Name: name} }
 
-func equal(ltime uint64) *eventbus.Event {
-	return &eventbus.Event{Type: eventbus.User, Name: EqualName, LTime: ltime}
+// equal returns the sight of an event that only its stamp tells from others.
+func equal(kind Kind, host int, stamp uint64) Sight {
+	return Sight{At: time.Second, Kind: kind, Host: host, Event: user(EqualName), Stamp: stamp}
 }
 
 // aged is a Cluster whose members have the same limits for the age of each event.
@@ -266,12 +267,7 @@ func TestCheckersFindViolations(t *testing.T) {
 			at(15*time.Second, Sight{Kind: SawEvent, Host: 3, Event: user("a")}),
 		}},
 		{"an equal event is received twice", newExactlyOnceEvents(lan.Swim), []Sight{
-			{Kind: SawSend, Event: equal(1)},
-			{Kind: SawSend, Event: equal(2)},
-			{Kind: SawSend, Host: 2, Event: equal(2)},
-			{Kind: SawEvent, Host: 1, Event: equal(1)},
-			{Kind: SawEvent, Host: 1, Event: equal(2)},
-			{Kind: SawEvent, Host: 1, Event: equal(2)},
+			equal(SawSend, 0, 1), equal(SawSend, 2, 2), equal(SawEvent, 1, 2), equal(SawEvent, 1, 2),
 		}},
 		{"an event is received after a later one with its name", newNoOldEvents(running(3), lan.Swim), []Sight{
 			{Kind: SawStart, Host: 1},
@@ -365,7 +361,9 @@ func TestExcusesForLostEventsAreNarrow(t *testing.T) {
 	}{
 		{"only the crashed sender had it", []Sight{sends(s, 0, user("a")), runs(s, 0, user("a")), crash}, true},
 		{"a second member has it", []Sight{sends(s, 0, user("a")), runs(s, 1, user("a")), crash}, false},
-		{"none of two equal events runs", []Sight{sends(s, 0, equal(1)), sends(s, 1, equal(1))}, false},
+		{"one of two equal events runs", []Sight{
+			equal(SawSend, 0, 1), equal(SawSend, 1, 2), equal(SawEvent, 0, 1), equal(SawEvent, 1, 1), equal(SawEvent, 2, 1),
+		}, false},
 		{"a simultaneous event has run", slices.Concat(ranV1, []Sight{sends(s+s/2, 0, v2)}), true},
 		{"an earlier event has run", slices.Concat(ranV1, []Sight{sends(3*s, 0, v2)}), false},
 		{"a fault comes later", slices.Concat(ranV1, []Sight{sends(16*s, 0, v2), block}), false},

@@ -57,14 +57,15 @@ type memberRun struct {
 	syncAt  int64 // see SawSync; never before that
 }
 
-// EqualName is the name of the user events that differ only in their Lamport times. Those with the
-// same time count as one.
+// EqualName is the name of the user events that differ only in their stamps.
 const EqualName = "equal"
 
-// EventID returns the name of a user event, with its version if it is one that may be coalesced.
-func EventID(e *eventbus.Event) string {
+// EventID returns the name of the user event in s, with its version if it is one that may be
+// coalesced.
+func (s *Sight) EventID() string {
+	e := s.Event
 	if e.Name == EqualName {
-		return fmt.Sprint(e.Name, "@", e.LTime)
+		return fmt.Sprintf("%s@%x", e.Name, s.Stamp)
 	}
 	if e.Coalesce && len(e.Payload) > 0 {
 		return e.Name + " " + string(e.Payload)
@@ -126,10 +127,7 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 		c.calm = int64(s.At)
 	case SawSend:
 		// A member that is alone cannot send events to any other one.
-		e, id, alone := s.Event, EventID(s.Event), len(c.since) < 2
-		if c.sent[id] != nil && e.Name == EqualName {
-			break // the two count as one
-		}
+		e, id, alone := s.Event, s.EventID(), len(c.since) < 2
 		c.sent[id] = &sentEvent{name: e.Name, at: int64(s.At), host: s.Host, run: s.Life, ltime: e.LTime, arrived: alone}
 		c.sent[id].left = s.At + c.delays.queued
 		for host, clock := range c.clocks { //order-free: any of them decides
@@ -146,7 +144,7 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 		delete(c.first, s.Host)               // its snapshot is wrong
 	case SawEvent:
 		if s.Event.Type == eventbus.User {
-			return c.receive(delivery{EventID(s.Event), s.Host, s.Life}, int64(s.At))
+			return c.receive(delivery{s.EventID(), s.Host, s.Life}, int64(s.At))
 		}
 	}
 	return nil

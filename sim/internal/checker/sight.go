@@ -46,6 +46,7 @@ type Sight struct {
 	Was, Is       Known
 	StatusIs      membership.Status
 	Event         *eventbus.Event
+	Stamp         uint64 // of a user event called EqualName
 	Query         *membership.QueryParams
 	Members       []*membership.Member // SawQuery: the table of the sender
 	Clocks, Floor Clocks

@@ -52,7 +52,7 @@ type (
 		Name    string
 		Payload []byte
 		CC      bool
-		A       uint64 `codec:",omitempty"` // an extension of this project
+		A, T    uint64 `codec:",omitempty"` // extensions of this project
 	}
 	query struct {
 		LTime       uint64

@@ -198,11 +198,12 @@ func isEvent(name string) func(received) bool {
 
 var eventChecks = []check{
 	{"9.1", "event-bytes", dropIn, inSerfMessages,
-		"The command serf event gossips a message with exactly the keys CC, LTime, Name and Payload.", func(t *trial) {
+		"The command serf event gossips a message with exactly the keys CC, LTime, Name and Payload, and optionally T.", func(t *trial) {
 			a, p := t.cluster()
 			a.cli("event", "-coalesce=false", "deploy", "v1")
 			m := p.await("the event", isSerf(serfUserEvent))
-			t.equal("bytes", m.body, message(serfUserEvent, userEvent{LTime: 1, Name: "deploy", Payload: []byte("v1")}))
+			stamp := decodeAs[userEvent](m.body[1:]).T
+			t.equal("bytes", m.body, message(serfUserEvent, userEvent{LTime: 1, Name: "deploy", Payload: []byte("v1"), T: stamp}))
 		}},
 	{"9.1", "coalesce-is-CC", dropIn, inUserEvents,
 		"By default, an event of serf event has CC true.", func(t *trial) {

@@ -1,0 +1,55 @@
+package eventbus
+
+import (
+	"time"
+
+	"serf/broadcast"
+)
+
+// A member stamps each user event when it accepts it. The stamp consists of the member's wall clock
+// in milliseconds, and of noise. It tells equal events apart. Its time may be wrong by any amount,
+// and therefore only confirms what ages show: see isOlder.
+//
+// HashiCorp Serf sends no stamps, and removes them in push/pulls. A copy without a stamp therefore
+// matches each event with its Lamport time, name and payload.
+
+const (
+	noiseBits = 22
+	// stampTolerance is by how much the stamps of two events may disagree with their ages.
+	stampTolerance = time.Second
+)
+
+// stampTime returns the time in a stamp.
+func stampTime(stamp uint64) time.Duration { return time.Duration(stamp>>noiseBits) * time.Millisecond }
+
+// SeedStamps sets the source of the noise. It must differ between members, and between their runs.
+func (u *UserEvents) SeedStamps(seed uint64) { u.noise = broadcast.Mix(seed) }
+
+// Stamp notes that the local member accepts e now.
+func (u *UserEvents) Stamp(e *PendingEvent) {
+	u.noise++
+	milli := uint64(min(max(u.wall, 1), 1<<(64-noiseBits)-1))
+	e.stamp, e.accepted = milli<<noiseBits|broadcast.Mix(u.noise)>>(64-noiseBits), u.between(0, 0)
+	u.lastStamp = e.stamp
+}
+
+// StampOf returns the stamp of a stored event, or 0. If e is nil, it returns the last one that Stamp
+// has assigned.
+func (u *UserEvents) StampOf(e *Event) uint64 {
+	if e == nil {
+		return u.lastStamp
+	}
+	return u.originOf(e).stamp
+}
+
+// isOlder reports whether both the ages and the stamps of two events show that x was sent before y,
+// and by the same time.
+//
+// Neither is enough alone. Ages are too low after a virtual machine was paused, and stamps come
+// from clocks that may never have been set.
+func (a *ages) isOlder(x, y origin) bool {
+	least, most := a.gap(x.sent, y.sent), -a.gap(y.sent, x.sent)
+	byStamps := stampTime(y.stamp) - stampTime(x.stamp)
+	agree := least-stampTolerance <= byStamps && byStamps <= most+stampTolerance
+	return x.stamp != 0 && y.stamp != 0 && agree && min(least, byStamps) > ageMargin
+}
