@@ -1,7 +1,6 @@
 package eventbus
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -15,8 +14,8 @@ const windowChangesMax = 65536
 
 // Coalescer reduces bursts of member events: it collects the events of a time window and delivers
 // the last one of each member, grouped by type. It omits an event that repeats the last delivered
-// event of the member. If a member failed and returned within the window with other tags or another
-// address, the Coalescer delivers MemberUpdate.
+// event of the member. If a member failed and returned within the window, the Coalescer delivers
+// MemberUpdate.
 //
 // A join or a departure that still holds at the end of the window is delivered, too, before the
 // last event. An application that keeps a list of members would otherwise miss a member that joins
@@ -30,10 +29,9 @@ const windowChangesMax = 65536
 // at most once in this window.
 type Coalescer struct {
 	window   window
-	members  []*Member          // one for each change in this window, oldest first
-	runs     []run              // the types of these changes
-	repeated int                // changes of members with an earlier event, and MemberReap
-	altered  map[string]*Member // by name: members before their first change of tags or address
+	members  []*Member // one for each change in this window, oldest first
+	runs     []run     // the types of these changes
+	repeated int       // changes of members with an earlier event, and MemberReap
 	out      broadcast.FIFO[Event]
 }
 
@@ -52,16 +50,9 @@ type Change struct {
 	Before *Member   // before the event; nil if tags and address are unchanged or not known
 }
 
-// alters reports whether the change affects the tags or the address.
-func (c *Change) alters() bool { return c.Before != nil && !c.Before.sameTagsAndAddr(c.Member) }
-
 // isMove reports whether the address has changed without a departure.
 func (c *Change) isMove() bool {
 	return c.Type == MemberUpdate && c.Before != nil && c.Before.Addr != c.Member.Addr
-}
-
-func (m *Member) sameTagsAndAddr(other *Member) bool {
-	return m.Addr == other.Addr && maps.Equal(m.Tags, other.Tags)
 }
 
 // NewCoalescer returns a Coalescer. A window ends after period, or after quiescent without a new
@@ -94,25 +85,8 @@ func (c *Coalescer) push(now time.Time, change Change) {
 	if change.Last != NoEvent || change.Type == MemberReap {
 		c.repeated++
 	}
-	if change.alters() {
-		c.noteAltered(change.Before)
-	}
 	if len(c.members) >= windowChangesMax {
 		c.Flush()
-	}
-}
-
-// noteAltered stores the state of a member before its first change of tags or address in this
-// window.
-//
-// A member may fail and return with new tags within one window. Its two events cancel out, so only
-// this state shows Flush that handlers need an update.
-func (c *Coalescer) noteAltered(before *Member) {
-	if c.altered == nil {
-		c.altered = make(map[string]*Member)
-	}
-	if c.altered[before.Name] == nil {
-		c.altered[before.Name] = before
 	}
 }
 
@@ -156,12 +130,9 @@ func (c *Coalescer) Flush() {
 	for o := range c.outcomes {
 		typ := o.Type
 		if typ == MemberJoin && typ == o.Last {
-			// The member has failed and returned within the window. Handlers must learn of a new
-			// address or new tags.
-			before := c.altered[o.Member.Name]
-			if before != nil && !before.sameTagsAndAddr(o.Member) {
-				typ = MemberUpdate
-			}
+			// The member has failed and returned within the window. A client that has read the list
+			// meanwhile would keep it as failed. A second join would add it twice to a script's list.
+			typ = MemberUpdate
 		}
 		if typ == o.Last && typ != MemberUpdate {
 			continue
@@ -190,7 +161,7 @@ func (c *Coalescer) Flush() {
 	for t, members := range groups {
 		c.deliver(EventType(t), members)
 	}
-	c.members, c.runs, c.repeated, c.altered = nil, nil, 0, nil
+	c.members, c.runs, c.repeated = nil, nil, 0
 	c.window.close()
 }
 
@@ -272,7 +243,7 @@ func (o *outcome) hidesJoin() bool { return o.joined && o.hides(MemberJoin) && o
 
 // outcomes iterates over the members of this window, in the order of their first changes.
 //
-// Handlers run once for a member that flaps, and not at all if it ends where it began.
+// Handlers run at most once for a member that flaps.
 func (c *Coalescer) outcomes(yield func(outcome) bool) {
 	if c.repeated == 0 {
 		// The first window of a member that joins a large cluster needs no copy of its changes.
@@ -283,13 +254,10 @@ func (c *Coalescer) outcomes(yield func(outcome) bool) {
 	merged := make([]outcome, 0, len(c.members))
 	for change := range c.changes {
 		i, found := positions[change.Member.Name]
-		switch {
-		case !found:
+		if !found {
 			i = len(merged)
 			positions[change.Member.Name] = i
 			merged = append(merged, outcome{Change: change})
-		case change.Last == NoEvent: // added again after a reap
-			c.noteAltered(merged[i].Member)
 		}
 		merged[i].add(change)
 	}

@@ -172,7 +172,7 @@ func TestEventsOfMembersThatMoveOrShareAnAddress(t *testing.T) {
 		{"restart after a leave", "join a1", "leave a1, join a2", "leave a1, join a2, update a2"},
 		{"restart after a prune", "join a1", "failed a1, leave a1, reap a1, join a2", "failed a1, join a2, update a2"},
 		{"restart and failure", "join a1", "failed a1, join a2, failed a2", "failed a1, failed a2"},
-		{"return to the first address", "join a1", "failed a1, join a2, failed a2, join a1", ""},
+		{"return to the first address", "join a1", "failed a1, join a2, failed a2, join a1", "update a1"},
 		{"exchange of addresses", "join a1, join b2", "failed a1, failed b2, join a2, join b1",
 			"failed a1 b2, join a2 b1, update a2 b1"},
 		{"new address of the local member", "join a1", "update a2", "failed a1, join a2, update a2"},
