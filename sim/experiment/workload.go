@@ -61,7 +61,40 @@ func (p *Params) Payload(k int) []byte {
 }
 
 // eventLoad counts the user events of Params.EventRate.
-type eventLoad struct{ tried, rejected int }
+type eventLoad struct {
+	tried, rejected int // since the end of startLoad
+	sent            int
+	began           time.Duration
+	hasEnded        bool
+}
+
+// loadName is the name of these events.
+const loadName = "load"
+
+// end stops the events, and runs w while they still arrive. It returns the most that one member
+// lacks, among those that have run all the time.
+func (l *eventLoad) end(ctx context.Context, p *Params, w *sim.World) (lost int) {
+	l.hasEnded = true
+	lacking := func() (most, all int) {
+		for i := range w.Hosts() {
+			if n := l.sent - w.Heard(i, loadName); w.Up(i) && !w.Leaving(i) && w.Since(i) <= l.began {
+				most, all = max(most, n), all+n
+			}
+		}
+		return most, all
+	}
+	// A repair that has failed is retried within a push/pull interval.
+	quiet := max(p.eventPause(), 2*w.Config().Swim.PushPullInterval)
+	lost, all := lacking()
+	for progress := w.Now(); all > 0 && w.Now() < progress+quiet && ctx.Err() == nil; {
+		w.Run(time.Second)
+		before := all
+		if lost, all = lacking(); all < before {
+			progress = w.Now()
+		}
+	}
+	return lost
+}
 
 // startLoad starts the events of p.EventRate, and lets them run for one eventPause. Otherwise the
 // first sample of a scenario would see empty queues and idle links. The result counts only the
@@ -71,14 +104,14 @@ func (p *Params) startLoad(ctx context.Context, w *sim.World) *eventLoad {
 	// A scenario that forms the cluster has no running member yet.
 	if p.EventRate > 0 && hostsUp(w) > 0 {
 		p.run(ctx, w, p.eventPause(), "starting the load")
-		*load = eventLoad{}
+		load.tried, load.rejected = 0, 0
 	}
 	return load
 }
 
 // sendEvents makes random members send user events at the rate p.EventRate from now on.
 func (p *Params) sendEvents(w *sim.World) *eventLoad {
-	load := new(eventLoad)
+	load := &eventLoad{began: w.Now()}
 	if p.EventRate == 0 {
 		return load
 	}
@@ -86,10 +119,15 @@ func (p *Params) sendEvents(w *sim.World) *eventLoad {
 	interval := time.Duration(float64(time.Second) / p.EventRate)
 	var send func()
 	send = func() {
+		if load.hasEnded {
+			return
+		}
 		sender := first(w, rng.IntN(w.Hosts()), func(i int) bool { return w.Up(i) && !w.Frozen(i) })
 		load.tried++
-		if sender < 0 || w.Event(sender, "load", p.Payload(load.tried)) != nil {
+		if sender < 0 || w.Event(sender, loadName, p.Payload(load.tried)) != nil {
 			load.rejected++
+		} else {
+			load.sent++
 		}
 		w.At(interval, send)
 	}
