@@ -3,9 +3,11 @@ package agent_test
 import (
 	"bytes"
 	"encoding/base64"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"serf/agent"
 	"serf/agent/agenttest"
 	"serf/transport/envelope"
+	"serf/transport/memnet"
 )
 
 func checkQuality(t *testing.T, when string, a *agent.Agent, want agent.ViewQuality) {
@@ -126,6 +129,57 @@ func TestIsolatedAgentDoubtsEveryFailure(t *testing.T) {
 			w.Isolate()
 			watch(time.Minute)
 			checkQuality(t, "after the repair", a, agent.ViewJoined)
+		})
+	}
+}
+
+// cutCluster starts n members. After the returned function is called, the network drops the packets
+// between members for which isCut is true.
+func cutCluster(t *testing.T, n int, isCut func(from, to int) bool) (w *agenttest.World, cut func()) {
+	var isOn atomic.Bool
+	index := func(a netip.AddrPort) int { return int(a.Addr().As4()[3]) }
+	network := memnet.New(memnet.Config{Cut: func(from, to netip.AddrPort) bool { return isOn.Load() && isCut(index(from), index(to)) }})
+	w = agenttest.Cluster(t, n, func(_ int, c *agent.Config) {
+		endpoint, err := network.Listen(c.Transport.LocalAddr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Transport = endpoint
+	})
+	w.Pass(20 * time.Second)
+	return w, func() { isOn.Store(true) }
+}
+
+func TestUnheardAgentDoubtsEveryFailure(t *testing.T) {
+	for _, n := range []int{2, 3, 4, 5, 6, 12, 20} {
+		synctest.Test(t, func(t *testing.T) {
+			w, cut := cutCluster(t, n, func(from, _ int) bool { return from == 0 })
+			cut()
+			for range 720 {
+				w.Pass(250 * time.Millisecond)
+				v := w.Agents[0].RatedView()
+				if v.Doubt(0) == nil && slices.ContainsFunc(v.Members, func(m *agent.Member) bool { return m.Status == agent.StatusFailed }) {
+					t.Fatalf("%d members: a view with a failed member is %v, without a doubt", n, v.Quality)
+				}
+			}
+			checkQuality(t, "unheard", w.Agents[0], agent.ViewIsolated)
+		})
+	}
+}
+
+func TestSurvivorsOfAPowerCutTrustTheirView(t *testing.T) {
+	for _, n := range []int{6, 12, 20} {
+		synctest.Test(t, func(t *testing.T) {
+			w, cut := cutCluster(t, n, func(from, to int) bool { return from > 1 || to > 1 })
+			cut()
+			for range 180 {
+				w.Pass(time.Second)
+				for _, a := range w.Agents[:2] {
+					if v := a.RatedView(); v.Doubt(1) != nil {
+						t.Fatalf("%d members: the view is %v with %v missing", n, v.Quality, v.Missing)
+					}
+				}
+			}
 		})
 	}
 }

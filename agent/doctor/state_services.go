@@ -8,6 +8,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
+	"serf/agent/internal/release"
 	"serf/agent/internal/servicetag"
 )
 
@@ -33,6 +34,21 @@ func (r *run) checkServices() {
 	r.checkRunDrains(alive)
 	r.checkInstalls(alive)
 	r.checkMaintenance(alive)
+	r.checkUnfinished(alive)
+}
+
+// checkUnfinished reports other members whose install has ended without a version, as after a
+// failed revert. Such a server may pass its check with any mix of two versions.
+func (r *run) checkUnfinished(alive []*agent.Member) {
+	for _, m := range alive {
+		for _, s := range servicesOf(m) {
+			if s.Version == release.Unfinished && !s.InDeploy && s.State != servicetag.Drained && m.Name != r.Agent.Name() {
+				r.report(Check{ID: "release", Result: Warn, Member: m.Name, Address: m.Addr.String(),
+					Text:   fmt.Sprintf("%s: the last install of %s has not succeeded, so its version is unknown", quote(m.Name), quote(s.Name)),
+					Remedy: fmt.Sprintf("run serf doctor on %s; see the manual: reference/release.md#a-server-is-behind", inRemedy(m))})
+			}
+		}
+	}
 }
 
 // reportFor reports a finding about services once for each of the members.

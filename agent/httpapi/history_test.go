@@ -2,15 +2,19 @@ package httpapi
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"serf/agent"
 	"serf/eventbus"
+	"serf/membership"
 )
 
 // readEvents returns a function that returns the next event of a stream, except those of type
@@ -66,6 +70,56 @@ func TestStreamResumesWhereItWasInterrupted(t *testing.T) {
 	if _, event := restarted(); event["event"] != "reset" || event["reason"] != "restarted" {
 		t.Errorf("with an id of another run: got %v, want reset", event)
 	}
+}
+
+func TestStreamResumesAfterARestartOfTheSameAgent(t *testing.T) {
+	for name, tt := range map[string]struct {
+		earlier *eventbus.Member
+		want    string
+	}{"restart": {web1, "replayed"}, "another agent": {web2, "new"}} {
+		f := newFake(web1)
+		url := serve(t, f)
+		live := readEvents(t, url+"/v1/stream")
+		f.events <- eventbus.Event{Type: eventbus.User, Name: "replayed"}
+		live()
+		next := readEvents(t, url+"/v1/stream", "Last-Event-ID: "+newHistory(newFake(tt.earlier), nil).index(20))
+		f.events <- eventbus.Event{Type: eventbus.User, Name: "new"}
+		_, reset := next()
+		if _, event := next(); reset["reason"] != "restarted" || event["name"] != tt.want {
+			t.Errorf("%s: got %v and %v, want a reset and the event %s", name, reset, event, tt.want)
+		}
+	}
+}
+
+// missingAgent has user events that it could not fetch.
+type missingAgent struct {
+	*fakeAgent
+	missed atomic.Uint64
+}
+
+func (a *missingAgent) Metrics(context.Context) (agent.Metrics, error) {
+	stats := new(membership.Stats)
+	stats.Events.Missed = a.missed.Load()
+	return agent.Metrics{Cluster: stats}, nil
+}
+
+func TestEventsThatTheAgentMissesCauseOneReset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newBurstRig(t)
+		a := &missingAgent{fakeAgent: r.agent}
+		r.server.cfg.Agent = a
+		resume := r.pausedStream("?filter=user")
+		a.missed.Store(3)
+		time.Sleep(3 * statusInterval)
+		later := r.pausedStream("")
+		r.deliver(1, "e", []byte("v1"))
+		if events := resume(); len(events) != 2 || events[0].Event != "reset" {
+			t.Errorf("got %v, want a reset and the event", events)
+		}
+		wantEvents(t, later(), 1, []byte("v1"))
+		listed, _ := r.list("")
+		wantEvents(t, listed, 1, []byte("v1"))
+	})
 }
 
 func TestHistoryIsBoundedAndReportsGaps(t *testing.T) {

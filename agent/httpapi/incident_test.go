@@ -66,7 +66,7 @@ func TestStatusCountsEventsThatHandlersHaveMissed(t *testing.T) {
 		}
 	})
 	const want = `"trouble":{"handler_events_dropped":7}`
-	got := string(s.status(httptest.NewRequest("GET", "/v1/stream", nil)))
+	got := string(s.status(httptest.NewRequest("GET", "/v1/stream", nil)).text)
 	if !strings.Contains(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -77,7 +77,7 @@ func TestStatusHasHandlersWithoutTheirScripts(t *testing.T) {
 	f := newFake(newMember("a", eventbus.StatusAlive))
 	s := serveListener(t, f, listen(t, "127.0.0.1:0"), withHandlers(failing))
 	const want = `"handlers":[{"filter":"user:deploy","runs":3,"failed":2,"failed_in_row":1,"last_error":"exit status 1","queued":0}]`
-	if got := string(s.status(httptest.NewRequest("GET", "/v1/stream", nil))); !strings.Contains(got, want) {
+	if got := string(s.status(httptest.NewRequest("GET", "/v1/stream", nil)).text); !strings.Contains(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -47,12 +47,6 @@ func TestPageShowsADeployAndItsReleases(t *testing.T) {
 	shoot(ctx, t, "deploy")
 	checkReadable(ctx, t)
 
-	evaluate[any](ctx, t, "{ const now = Date.now; Date.now = () => now() + 11 * 60000; } 0")
-	waitForText(ctx, t, "#problems", "!host0002http deploying11 min ago")
-	if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
-		t.Fatal(err)
-	}
-
 	f.set(withTags(v2, "down_http=80 release=<b>", "port_http=80")...)
 	waitForHeading(ctx, t, "All 3 members are alive, but http is down on host0002.")
 	waitForText(ctx, t, "#problems", "host0002http went down")
@@ -76,6 +70,52 @@ func TestPagePrefersTheReleaseOfTheService(t *testing.T) {
 	f.set(withTags(v2, others+"down_http=80 deploying_http=release release_http=unfinished", v1)...)
 	waitForText(ctx, t, "#service-list", "1 deployingreleases: unfinished on 1, v1 on 1, v2 on 1")
 	shoot(ctx, t, "release")
+}
+
+func TestEventsTellHowAReleaseHasEnded(t *testing.T) {
+	const up, installing = "port_http=80 release_http=", "down_http=80 deploying_http=release release_http=unfinished"
+	f := newFake(withTags(up+"v1", up+"v1", up+"v1")...)
+	url := serve(t, f)
+	ctx := openPage(t, url, 1440, 900)
+	for _, tags := range [][]string{
+		{installing, up + "v1", up + "v1"}, {up + "v2", up + "v1", up + "v1"},
+		{up + "v2", installing, up + "v1"}, {up + "v2", up + "v1", up + "v1"},
+		{up + "v2", up + "v1", installing}, {up + "v2", up + "v1", up + "unfinished"},
+	} {
+		f.set(withTags(tags...)...)
+		request(t, "GET", url+"/v1/members", "") // records the change
+	}
+	for range 2 { // from the stream, and after a reload from the list
+		waitForText(ctx, t, "#events", "host0001 installed http v2, replacing v1", "host0002 returned to http v1", "host0003 failed to install http")
+		shoot(ctx, t, "story")
+		if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestSearchFindsWhatThePageShows(t *testing.T) {
+	const long = "payments-gateway-eu1"
+	ctx := openPage(t, serve(t, newFake(withTags("role=web port_"+long+"=80", "role=webhook down_http=80", "role=db down_http=80 drain_http=")...)), 1440, 900)
+	for search, want := range map[string]string{
+		"10.0.0.2:7946": "host0002", "drained": "host0003", "down": "host0002", "role=web": "host0001", "role=we": "host0002,host0001",
+	} {
+		evaluate[any](ctx, t, fmt.Sprintf("location.hash = new URLSearchParams({q: %q}).toString()", search))
+		waitFor(ctx, t, "the result of "+search, fmt.Sprintf(`document.querySelector('#active-filter').textContent.includes('“%s”') &&
+			[...document.querySelectorAll('tbody [data-member]')].map((e) => e.dataset.member).join() === %q`, search, want))
+	}
+	waitFor(ctx, t, "whole names of services", "[...document.querySelectorAll('#service-list li > bdi')].every((e) => e.scrollWidth <= e.clientWidth)")
+}
+
+func TestBackClosesTheDialog(t *testing.T) {
+	ctx := openPage(t, serve(t, newFake(cluster(3)...)), 390, 844)
+	waitForText(ctx, t, "tbody", "host0002")
+	for _, closing := range []string{"document.querySelector('#close').click()", "history.back()"} {
+		evaluate[any](ctx, t, "document.querySelector('tbody [data-member=host0002]').click()")
+		waitFor(ctx, t, "the dialog", "document.querySelector('#member').open")
+		evaluate[any](ctx, t, closing)
+		waitFor(ctx, t, "the page without the dialog", "document.querySelector('#member').open === false && location.hash === ''")
+	}
 }
 
 func TestPageBlamesTheAgentOnlyForItsOwnErrors(t *testing.T) {

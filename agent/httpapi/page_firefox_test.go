@@ -63,7 +63,8 @@ func TestSevenHiddenTabsDoNotBlockAnEighth(t *testing.T) {
 	var tabs []firefoxPage
 	for range 7 {
 		tab := browser.openHidden(address)
-		tab.waitFor(titleAndIcon, "✓ serf ✓")
+		tab.waitForHeading("All 5 members are alive.")
+		tab.waitFor(titleAndIcon, "– serf –")
 		testutil.Eventually(t, "no stream is open", func() bool { return len(s.streams.taken) == 0 })
 		tabs = append(tabs, tab)
 	}

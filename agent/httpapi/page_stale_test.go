@@ -4,6 +4,7 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"sync/atomic"
@@ -111,7 +112,7 @@ func TestHiddenPageDoesNotTakeHTMLForAStream(t *testing.T) {
 	replaced.Store(true)
 	waitForHeading(ctx, t, "No connection to this agent since ")
 	replaced.Store(false)
-	waitForTitle(ctx, t, "✓ serf ✓")
+	waitForTitle(ctx, t, "– serf –")
 }
 
 func TestPageHasNoCheckMarkAfterMissedEvents(t *testing.T) {
@@ -122,7 +123,7 @@ func TestPageHasNoCheckMarkAfterMissedEvents(t *testing.T) {
 	})))
 	waitForTitle(ctx, t, "✓ serf ✓")
 	broken.Store(true)
-	f.set(cluster(10_000)...) // more changes than the history holds
+	f.loseEvents(cluster(4)...)
 	waitForText(ctx, t, "#seen", "The list of members may be out of date.")
 	testutil.Want(t, "the title and icon", evaluate[string](ctx, t, titleAndIcon), "– serf –")
 	testutil.Want(t, "something is green", evaluate[bool](ctx, t, hasGreen), false)
@@ -159,11 +160,14 @@ func TestPageHasNoCheckMarkAfterARejectedToken(t *testing.T) {
 	testutil.Want(t, "the title and icon", evaluate[string](ctx, t, titleAndIcon), "– serf –")
 }
 
-func TestFrozenPageHasNoCheckMark(t *testing.T) {
+// A browser can discard a hidden tab at any time, and keeps its title and icon.
+func TestPageLosesItsCheckMarkWhenItIsHidden(t *testing.T) {
 	ctx := visit(t, serve(t, newFake(cluster(5)...)))
 	waitForTitle(ctx, t, "✓ serf ✓")
-	// No timer runs after this event, so the page must change immediately.
-	frozen := evaluate[string](ctx, t, "document.dispatchEvent(new Event('freeze')); "+titleAndIcon)
-	testutil.Want(t, "the title and icon", frozen, "– serf –")
+	const script = `Object.defineProperty(document, 'hidden', { value: %v, configurable: true });
+		document.dispatchEvent(new Event('visibilitychange')); ` + titleAndIcon
+	// No timer may run after this event, so the page must change immediately.
+	testutil.Want(t, "the title and icon", evaluate[string](ctx, t, fmt.Sprintf(script, true)), "– serf –")
+	evaluate[string](ctx, t, fmt.Sprintf(script, false))
 	waitForTitle(ctx, t, "✓ serf ✓")
 }

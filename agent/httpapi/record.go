@@ -10,12 +10,8 @@ import (
 	"serf/eventbus"
 )
 
-const (
-	// smallBytesMax is more than the name and payload of a user event that fits into a packet.
-	smallBytesMax = 1400
-	// userEventBytes is the memory of a userEvent without its payload.
-	userEventBytes = 80
-)
+// userEventBytes is the memory of a userEvent without its payload.
+const userEventBytes = 80
 
 // record is one event in the history.
 type record struct {
@@ -47,20 +43,10 @@ func eventRecord(e eventbus.Event, at time.Time) record {
 	r := record{kind: e.Type.String(), name: strings.Clone(e.Name)}
 	if e.Type == eventbus.User {
 		r.event = &userEvent{at: at, ltime: e.LTime, payload: e.Payload, coalesce: e.Coalesce}
-	}
-	if r.isLarge() {
-		return r
-	}
-	// A text is kept if historyMax texts of its length fit into the history.
-	if text := eventJSON(e, at); r.event == nil || len(text) <= historyBytesMax/historyMax {
-		r.text, r.event = text, nil
+	} else {
+		r.text = eventJSON(e, at)
 	}
 	return r
-}
-
-// isLarge reports whether r is a user event that does not fit into a packet.
-func (r record) isLarge() bool {
-	return r.event != nil && len(r.name)+len(r.event.payload) > smallBytesMax
 }
 
 // size returns how many bytes r counts towards the limits of the history.

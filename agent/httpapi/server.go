@@ -16,6 +16,7 @@ import (
 	"serf/agent/auth"
 	"serf/agent/internal/control"
 	"serf/agent/internal/handlerstatus"
+	"serf/agent/internal/verdict"
 	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/membership"
@@ -57,6 +58,8 @@ type Config struct {
 	Version string
 	// Doctor finds the causes of trouble.
 	Doctor rpc.Doctor
+	// Verdict is doctor.Doctor.Verdict. If it is nil, only the member list is judged.
+	Verdict func() verdict.Verdict
 	// Ready returns nil if the agent has joined its cluster, or has none to join, and otherwise the
 	// reason why it is not ready.
 	Ready func() error
@@ -109,6 +112,9 @@ type Server struct {
 
 // New returns a server. It does nothing until Serve.
 func New(cfg Config) *Server {
+	if cfg.Verdict == nil {
+		cfg.Verdict = func() verdict.Verdict { return verdict.Of(cfg.Agent.RatedView()) }
+	}
 	s := &Server{
 		cfg: cfg, origins: http.NewCrossOriginProtection(), started: time.Now(), history: newHistory(cfg.Agent, cfg.Backend),
 		load: control.NewLoad(),

@@ -8,9 +8,11 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/verdict"
 	"serf/eventbus"
 	"serf/membership"
 )
@@ -20,7 +22,10 @@ const (
 	// reveals broken connections.
 	keepAlive      = 15 * time.Second
 	statusInterval = 10 * time.Second
-	eventsDefault  = 100 // events of one request, without a limit
+	// verdictDelay is the time from a change of the members to the next verdict. Many changes in a
+	// row thus cost one pass over all members.
+	verdictDelay  = 250 * time.Millisecond
+	eventsDefault = 100 // events of one request, without a limit
 )
 
 // events lists the events after an index, or the latest ones. With the parameter wait, it waits
@@ -129,6 +134,8 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer release()
+	match.resets = true
+	first := s.status(r) // before the position, because it can add a reset for earlier losses
 	position := s.history.compare().last
 
 	out := newEventWriter(w)
@@ -138,9 +145,13 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) error {
 			position = n
 		} else {
 			out.reset("restarted")
+			// A client that comes from another agent, as behind a proxy, has had the stored events.
+			if strings.HasPrefix(after, s.history.owner) {
+				position = s.history.resume(0)
+			}
 		}
 	}
-	s.follow(r, out, match, position)
+	s.follow(r, out, match, position, first)
 	return nil
 }
 
@@ -152,21 +163,26 @@ var noWait = func() <-chan struct{} {
 }()
 
 // follow sends the records after position until the client disconnects or the agent stops.
-func (s *Server) follow(r *http.Request, out *eventWriter, match filter, position uint64) {
+func (s *Server) follow(r *http.Request, out *eventWriter, match filter, position uint64, shown agentStatus) {
 	status, idle := time.NewTicker(statusInterval), time.NewTicker(keepAlive)
 	defer status.Stop()
 	defer idle.Stop()
-	shown := s.cfg.Agent.RatedView()
-	sendStatus := func() {
+	send := func() {
 		out.position(s.history.index(position))
-		out.message("", s.status(r))
+		out.message("", shown.text)
 	}
-	sendStatus()
+	sendStatus := func() {
+		shown = s.status(r)
+		send()
+	}
+	send()
+	judged := shown.view.View // the latest view whose verdict the client has
+	var verdictDue <-chan time.Time
 	for out.err == nil {
 		records, more, complete := s.history.after(position)
 		if !complete {
 			out.reset("behind")
-			position = s.history.compare().last
+			position = s.history.resume(position)
 			out.position(s.history.index(position))
 			continue
 		}
@@ -178,9 +194,11 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 		for i := 0; i < len(records) && out.err == nil; i++ {
 			out.message(s.history.index(records[i].number), records[i].json())
 		}
-		if now := s.cfg.Agent.RatedView(); now.State != shown.State || now.Quality != shown.Quality {
-			shown = now
+		now := s.cfg.Agent.RatedView()
+		if now.State != shown.view.State || now.Quality != shown.view.Quality {
 			sendStatus()
+		} else if now.View != judged && verdictDue == nil {
+			verdictDue = time.After(verdictDelay)
 		}
 		out.flush()
 		select {
@@ -192,6 +210,11 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 			return
 		case <-status.C:
 			sendStatus()
+		case <-verdictDue:
+			verdictDue, judged = nil, s.cfg.Agent.View()
+			if v := s.cfg.Verdict(); v.Text != shown.verdict.Text || v.Result != shown.verdict.Result || !slices.Equal(v.Concerns, shown.verdict.Concerns) {
+				sendStatus()
+			}
 		case <-idle.C:
 			out.raw(": \n\n")
 		case <-more:
@@ -199,16 +222,29 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 	}
 }
 
-// status returns the event "status".
-func (s *Server) status(r *http.Request) []byte {
+// verdict responds with the verdict of the agent.
+func (s *Server) verdict(w http.ResponseWriter, _ *http.Request) error {
+	return writeJSON(w, s.cfg.Verdict())
+}
+
+// agentStatus is an event "status", with the values whose changes cause the next one.
+type agentStatus struct {
+	text    []byte
+	view    agent.RatedView
+	verdict verdict.Verdict
+}
+
+// status returns the event "status". It also tells the history about missed events.
+func (s *Server) status(r *http.Request) agentStatus {
 	view := s.cfg.Agent.RatedView()
+	judged := s.cfg.Verdict()
 	counts := map[string]int{"alive": 0, "leaving": 0, "left": 0, "failed": 0}
 	for _, m := range view.Members {
 		counts[m.Status.String()]++
 	}
 	v := map[string]any{
 		"event": "status", "time": time.Now().UTC(), "version": s.cfg.Version, "started": s.started.UTC(),
-		"state": stateName(view.State), "view": view.Quality.String(), "counts": counts,
+		"state": stateName(view.State), "view": view.Quality.String(), "counts": counts, "verdict": judged,
 	}
 	if s.cfg.Handlers != nil {
 		v["handlers"] = handlersJSON(s.cfg.Handlers())
@@ -237,8 +273,9 @@ func (s *Server) status(r *http.Request) []byte {
 			})
 		}
 		v["trouble"] = trouble
+		s.history.noteMissed(trouble["events_missed"])
 	}
-	return encode(v)
+	return agentStatus{encode(v), view, judged}
 }
 
 func total(c agent.NameCounts) uint64 {
@@ -304,8 +341,10 @@ func (e *eventWriter) position(id string) {
 }
 
 // reset informs the client that it has missed events.
-func (e *eventWriter) reset(reason string) {
-	e.message("", encode(map[string]any{"event": "reset", "time": time.Now().UTC(), "reason": reason}))
+func (e *eventWriter) reset(reason string) { e.message("", resetJSON(reason)) }
+
+func resetJSON(reason string) []byte {
+	return encode(map[string]any{"event": resetKind, "time": time.Now().UTC(), "reason": reason})
 }
 
 func (e *eventWriter) flush() {

@@ -20,7 +20,7 @@ export function causeText(failure) {
   return causeTexts[failure.cause] ?? `reported by ${failure.reporter ?? 'another member'}`;
 }
 
-const hostPort = ({ address, port }) => (address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`);
+export const hostPort = ({ address, port }) => (address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`);
 
 // buildAddress returns an element for the address and port. A narrow column wraps it before the port.
 export const buildAddress = (m) => h('span', null, hostPort(m).replace(/:\d+$/, ''), h('wbr'), `:${m.port}`);

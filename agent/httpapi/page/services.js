@@ -1,10 +1,9 @@
 // This module reads services from the tags of members, and counts their servers.
 
-import { count, format, h, name, othersRow, shorten, updateList, visible } from './view.js';
+import { count, format, h, name, othersRow, shorten, updateList } from './view.js';
 
 const servicesMax = 12;
 const releasesMax = 4; // of one service
-const deployTimeMax = 600000; // a longer deploy of one server needs attention
 
 export const tagPrefixes = ['port_', 'down_', 'drain_', 'deploying_'];
 
@@ -39,25 +38,38 @@ export const outages = (m) => (m.status === 'alive' ? services(m).filter((s) => 
 export const outageText = ({ service, state, reason }, verb) =>
   `${service} ${state === 'up' || state === 'down' ? verb : state}${state === 'drained' && reason ? `: ${reason}` : ''}`;
 
-// needsAttention returns whether an outage is anything but a deploy of the usual length.
-export const needsAttention = ({ state, since }) => state !== 'deploying' || Date.now() - Date.parse(since) > deployTimeMax;
+// needsAttention returns whether an outage is listed. The agent reports a deploy that takes too long.
+export const needsAttention = ({ state }) => state !== 'deploying';
 
-export const outageLook = (s) => (s.state !== 'drained' && needsAttention(s) ? 'warn' : serverLooks[s.state]);
+export const outageLook = (s) => serverLooks[s.state];
+
+const unfinished = 'unfinished'; // the version during an install, and after one that has failed
+
+// installOutcome returns the look and text for an event's member whose install has ended, or null.
+// It must see the events in order: earlier keeps the versions from before the installs in progress.
+export function installOutcome(m, earlier) {
+  for (const { service } of m.previous ? services(m) : []) {
+    const [before, after] = [m.previous.tags, m.tags].map((tags) => tags[`release_${service}`]);
+    const key = JSON.stringify([m.name, service]);
+    if (after === unfinished) {
+      if (before !== unfinished) earlier.set(key, before);
+      const hasEnded = `deploying_${service}` in m.previous.tags && !(`deploying_${service}` in m.tags);
+      if (hasEnded) return { look: 'bad', text: `failed to install ${service}` };
+    } else if (after && after !== before) {
+      const old = before === unfinished ? earlier.get(key) : before;
+      earlier.delete(key);
+      if (old === after) return { look: 'warn', text: `returned to ${service} ${after}` };
+      return { look: false, text: `installed ${service} ${after}${old ? `, replacing ${old}` : ''}` };
+    }
+  }
+  return null;
+}
 
 // downSince returns the field down_since of a member after a change of its tags at a time.
 export function downSince(before, after, time) {
   const old = outages(before);
   const since = (s) => (old.find((o) => o.service === s.service && o.state === s.state) ?? { since: time }).since;
   return Object.fromEntries(outages(after).map((s) => [s.service, since(s)]));
-}
-
-// stateText describes the services in the state down or deploying, or returns ''.
-export function stateText({ down, servers }, state) {
-  const members = down.filter((m) => outages(m).some((s) => s.state === state));
-  if (!members.length) return '';
-  const affected = [...servers].filter(([, n]) => n[state]);
-  const what = affected.length > 1 ? `${affected.length} services are` : `${visible(shorten(affected[0][0], 60))} is`;
-  return `${what} ${state} on ${members.length > 1 ? count(members.length, 'member') : visible(shorten(members[0].name, 60))}`;
 }
 
 const serverLooks = { up: 'ok', down: 'warn', failed: 'bad', deploying: 'busy', drained: 'gone' };
@@ -106,7 +118,7 @@ export function drawServices({ servers }) {
       return h(
         'li',
         null,
-        name(service),
+        name(shorten(service, 60)),
         h(
           'span',
           { class: 'bar', 'aria-hidden': 'true' },

@@ -10,6 +10,7 @@ import (
 	"serf/agent/internal/views"
 	"serf/eventbus"
 	"serf/membership"
+	"serf/swim"
 )
 
 const (
@@ -17,6 +18,10 @@ const (
 	// starts an isolation. It is shorter than the shortest suspicion. Waiting until all members
 	// have failed would take minutes, since an isolated agent probes slowly.
 	silenceProbes = 3
+	// unheardProbes is the number of probe intervals without a reply that has the same effect. Only
+	// replies show that peers hear this agent, but they are rare while most members are down. It is
+	// shorter than a suspicion that no other member confirms.
+	unheardProbes = 15
 	// settleProbes is the number of probe intervals that missing members get to refute their
 	// failure after the contact has returned.
 	settleProbes = 5
@@ -48,9 +53,13 @@ type Rater struct {
 	latest        atomic.Pointer[Rating]
 	probeInterval time.Duration
 	failures      *Failures
+	fewMembers    int // with fewer, a suspicion does not wait for confirmations
 
 	// Only the event loop uses these fields.
 	lastContact time.Time // of any peer
+	lastReply   time.Time // of any peer
+	hasFew      bool      // see fewMembers
+	isSuspected bool      // by a peer, since lastReply
 	returned    time.Time // first contact after the last silence
 	pushPullBy  time.Time // when the wait of AwaitPushPull ends; zero without that wait
 
@@ -66,6 +75,7 @@ type Rater struct {
 // whole cluster.
 func NewRater(cfg *membership.Config, seeds []string, expectPeers bool, failures *Failures) *Rater {
 	r := &Rater{probeInterval: cfg.Swim.ProbeInterval, failures: failures, seeds: slices.Clone(seeds), expected: expectPeers}
+	r.fewMembers = cfg.Swim.SuspicionMult
 	var missing []string
 	if snapshot := cfg.Recovered; snapshot != nil {
 		for _, m := range slices.Concat(snapshot.Alive, snapshot.Failed) {
@@ -94,21 +104,44 @@ func (r *Rater) store(v Rating) {
 	r.latest.Store(&v)
 }
 
-// isSilent reports whether no peer has sent anything for silenceProbes. Members that fail during
-// such a silence may be healthy, because the local network may be what has failed.
+// isSilent reports whether no peer has sent anything for silenceProbes, or replied for
+// unheardProbes. Members that fail during such a silence may be healthy, because the local network
+// may be what has failed.
+//
+// If a firewall drops the outgoing packets of this host, the others still ping it, and suspect it.
+// The survivors of a power cut also get few replies, but do not suspect each other.
 func (r *Rater) isSilent(now time.Time) bool {
-	return now.Sub(r.lastContact) >= silenceProbes*r.probeInterval
+	sinceReply := now.Sub(r.lastReply)
+	switch {
+	case now.Sub(r.lastContact) >= silenceProbes*r.probeInterval:
+		return true
+	case r.hasFew: // a suspicion would end before unheardProbes
+		return sinceReply >= silenceProbes*r.probeInterval
+	}
+	return r.isSuspected && sinceReply >= unheardProbes*r.probeInterval
 }
 
-// NoteContact is called for each message that a peer has sent.
-//
-// The first packet after an outage does not make the view right yet, so it only starts the time
-// that Rate waits for refutations.
-func (r *Rater) NoteContact(now time.Time) {
+// NoteRefutation is called when a peer has reported the local member as suspect or dead.
+func (r *Rater) NoteRefutation() { r.isSuspected = true }
+
+// NotePacket is called for each valid message that a peer has sent in a packet.
+func (r *Rater) NotePacket(now time.Time, message []byte) {
+	r.note(now, len(message) > 0 && (swim.MessageType(message[0]) == swim.TypeAck || swim.MessageType(message[0]) == swim.TypeNack))
+}
+
+// NoteContact is called for each completed stream, which shows that a peer hears this agent.
+func (r *Rater) NoteContact(now time.Time) { r.note(now, true) }
+
+// note records a message. The first one after an outage does not make the view right yet, so it
+// only starts the time that Rate waits for refutations.
+func (r *Rater) note(now time.Time, isReply bool) {
 	if r.isSilent(now) {
 		r.returned = now
 	}
 	r.lastContact = now
+	if isReply {
+		r.lastReply, r.isSuspected = now, false
+	}
 }
 
 // AwaitPushPull keeps the doubt of a new agent until NotePushPull, even if the view has peers.
@@ -136,6 +169,7 @@ func (r *Rater) Rate(now time.Time, view *membership.View) {
 	}
 	if hasChanged {
 		v.Quality, v.Missing = r.afterChange(now, old, view)
+		r.hasFew = hasFewer(view, r.fewMembers)
 	}
 	settled := r.lastContact.Sub(r.returned) >= settleProbes*r.probeInterval
 	if v.Quality == Isolated && settled && !r.isSilent(now) && views.HasPeer(view) {
@@ -221,6 +255,19 @@ func (r *Rater) NoteGone(name string) {
 		v.Missing = slices.Delete(slices.Clone(v.Missing), i, i+1)
 		r.store(v)
 	}
+}
+
+// hasFewer reports whether fewer than n members of view have not left.
+func hasFewer(view *membership.View, n int) bool {
+	for _, m := range view.Members {
+		if m.Status != eventbus.StatusLeft {
+			n--
+		}
+		if n <= 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // newlyFailed returns the names of the members that are present in old and failed in view.

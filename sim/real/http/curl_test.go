@@ -152,6 +152,7 @@ var exchanges = []exchange{
 	{"POST /v1/keys/use", "/v1/keys/use", []string{"-d", `{"key":"` + secondKey + `"}`}, `"errors":{}`},
 	{"POST /v1/keys/remove", "/v1/keys/remove", []string{"-d", `{"key":"` + firstKey + `"}`}, `"errors":{}`},
 	{"GET /v1/rtt", "/v1/rtt?to=two", nil, `"to":"two"`},
+	{"GET /v1/verdict", "/v1/verdict", nil, `"result":`},
 	{"GET /v1/info", "/v1/info", nil, `"query:uptime":"echo up"`},
 	{"POST /v1/doctor", "/v1/doctor?quick=true", nil, `"id":"ports"`},
 	{"GET /v1/targets", "/v1/targets?port=9100", nil, ".2:9100"},

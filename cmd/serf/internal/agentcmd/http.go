@@ -68,7 +68,7 @@ func (a *agentProcess) serveHTTP() error {
 	anonymous := a.anonymousRoles()
 	server := httpapi.New(httpapi.Config{
 		Agent: a.agent, Backend: httpBackend{rpcBackend{rpc.ForAgent(a.agent), a}},
-		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Log: a.log,
+		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Verdict: a.doctor.Verdict, Log: a.log,
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
 		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.fixedToken(), Anonymous: anonymous,
 		Hosts: a.config.HTTPHosts, Handlers: a.handlers.Status,

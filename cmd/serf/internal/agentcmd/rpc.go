@@ -114,6 +114,8 @@ func (b rpcBackend) UpdateTags(ctx context.Context, set map[string]string, remov
 func (b rpcBackend) Stats() map[string]map[string]string {
 	groups := b.Backend.Stats()
 	groups["event_handlers"] = b.process.handlers.List()
+	verdict := b.process.doctor.Verdict()
+	groups["view"]["verdict"], groups["view"]["verdict_text"] = verdict.Result, verdict.Text
 	b.process.addCheckStats(groups)
 	b.process.addDrainStats(groups)
 	b.process.addRunStats(groups)

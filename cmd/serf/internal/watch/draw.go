@@ -35,6 +35,8 @@ func (s *state) draw(window size, now time.Time) []line {
 	var lines []line
 	if text := s.doubt(now); text != "" {
 		lines = append(lines, line{{text, alarm}})
+	} else if v := s.verdict; v.result != "" && v.result != "ok" {
+		lines = append(lines, line{{display.Printable(v.text), verdictStyles[v.result]}})
 	}
 	lines = append(lines, s.header(window.width))
 	free := window.height - len(lines)
@@ -57,6 +59,8 @@ func (s *state) draw(window size, now time.Time) []line {
 	}
 	return lines
 }
+
+var verdictStyles = map[string]style{"warn": yellow, "bad": red}
 
 // doubt returns why the view may not show the cluster as it is now, or "".
 func (s *state) doubt(now time.Time) string {

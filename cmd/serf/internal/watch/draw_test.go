@@ -33,6 +33,17 @@ func newState(members ...rpc.Member) *state {
 	return s
 }
 
+func TestViewShowsTheVerdictOfTheAgent(t *testing.T) {
+	const text = "Needs attention: no alive member offers http"
+	for v, want := range map[verdict]string{{"warn", text}: text, {"bad", text}: text, {"ok", "All is well."}: "1 alive", {}: "1 alive"} {
+		s := newState()
+		s.update(snapshot{at: now, members: []rpc.Member{newMember("web1", "alive", "")}, verdict: v})
+		if got := s.draw(size{80, 10}, now)[0].text(); !strings.HasPrefix(got, want) {
+			t.Errorf("%v: the first line is %q, want %q", v, got, want)
+		}
+	}
+}
+
 // incident is a cluster in which two members have failed.
 func incident() *state {
 	s := newState(newMember("web1", "alive", ""), newMember("web2", "alive", ""), newMember("db1", "alive", "role=db"),

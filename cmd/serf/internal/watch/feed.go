@@ -76,6 +76,7 @@ func (s *session) load(ctx context.Context) (n snapshot, err error) {
 	stats, err := s.client.Stats(ctx)
 	n.at, n.agent, n.health = time.Now(), stats["agent"]["name"], stats["serf"]["health_score"]
 	n.quality = stats["view"]["state"]
+	n.verdict = verdict{stats["view"]["verdict"], stats["view"]["verdict_text"]}
 	return n, err
 }
 

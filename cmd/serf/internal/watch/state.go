@@ -19,9 +19,10 @@ type state struct {
 	footer string       // last line of the view
 	report func(record) // is called for each change unless it is nil
 
-	agent    string                   // name of the agent
-	health   string                   // its health score; empty if unknown
-	quality  string                   // of its view, as agent.ViewQuality; empty if unknown
+	agent    string // name of the agent
+	health   string // its health score; empty if unknown
+	quality  string // of its view, as agent.ViewQuality; empty if unknown
+	verdict  verdict
 	at       time.Time                // of the latest snapshot
 	asked    time.Time                // when the next one was requested; zero before that
 	members  map[string]member        // all members by name; nil before the first snapshot
@@ -48,7 +49,12 @@ type snapshot struct {
 	failures      map[string]agent.Failure
 	agent, health string
 	quality       string
+	verdict       verdict
 }
+
+// verdict is the agent's answer to whether all is well. It is empty if the agent has none, as with
+// HashiCorp Serf.
+type verdict struct{ result, text string }
 
 // member returns m with its failure. since is used if the agent does not know the time.
 func (n *snapshot) member(m rpc.Member, since time.Time) member {
@@ -123,7 +129,7 @@ func (s *state) update(n snapshot) {
 		s.add(record{at: n.at, kind: "connected", name: s.addr})
 	}
 	s.at, s.agent, s.health, s.failures = n.at, n.agent, n.health, n.failures
-	s.quality, s.asked = n.quality, time.Time{}
+	s.quality, s.verdict, s.asked = n.quality, n.verdict, time.Time{}
 	previous := s.members
 	s.members = make(map[string]member, len(n.members))
 	if previous == nil {

@@ -1,0 +1,100 @@
+package doctor
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"serf/agent"
+	"serf/agent/internal/servicetag"
+	"serf/agent/internal/verdict"
+)
+
+// verdictAgeMax is how long a verdict is reused if time alone can change it, as during a deploy
+// that may hang.
+const verdictAgeMax = 5 * time.Second
+
+// verdictCache holds the part of the verdict that needs a pass over all members.
+type verdictCache struct {
+	mu      sync.Mutex
+	view    agent.RatedView
+	expires time.Time // zero: only with the view
+	verdict verdict.Verdict
+}
+
+// Verdict reports whether all is well with the members, services and releases. It is not ok if a
+// run would warn about them without testing the network. It requires Config.Agent, sends nothing,
+// and may be called concurrently.
+func (d *Doctor) Verdict() verdict.Verdict {
+	var local []Check
+	if d.cfg.LocalFindings != nil {
+		local = d.cfg.LocalFindings()
+	}
+	return d.membersVerdict().With(d.concerns(local))
+}
+
+// membersVerdict returns the verdict without Config.LocalFindings.
+func (d *Doctor) membersVerdict() verdict.Verdict {
+	c := &d.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	view, now := d.cfg.Agent.RatedView(), time.Now()
+	isSameView := view.View == c.view.View && view.Quality == c.view.Quality
+	if isSameView && (c.expires.IsZero() || now.Before(c.expires)) {
+		return c.verdict
+	}
+	var checks []Check
+	r := &run{Config: d.cfg, started: now, access: d.cfg.Agent.ForDoctor(), collected: &checks}
+	if view.Quality == agent.ViewJoined {
+		for _, name := range r.access.Facts().Lost {
+			checks = append(checks, Check{Result: Warn, Member: name, Text: quote(name) + " has not been reached since this agent started"})
+		}
+	}
+	r.checkServices()
+	r.checkBalancers()
+	checks = append(checks, r.returnedMembers(view.Members)...)
+	if d.cfg.MemberFindings != nil {
+		checks = append(checks, d.cfg.MemberFindings(view.Members)...)
+	}
+	c.view, c.expires, c.verdict = view, time.Time{}, verdict.Of(view).With(d.concerns(checks))
+	if len(checks) > 0 || slices.ContainsFunc(view.Members, isInDeploy) {
+		c.expires = now.Add(verdictAgeMax)
+	}
+	return c.verdict
+}
+
+// returnedMembers returns the findings about alive members that have failed before. A member in a
+// crash loop is alive most of the time.
+func (r *run) returnedMembers(members []*agent.Member) []Check {
+	hasReturned := func(m *agent.Member) bool { return m.Status == agent.StatusAlive && r.access.Failures(m.Name) > 0 }
+	if !slices.ContainsFunc(members, hasReturned) {
+		return nil
+	}
+	c := conclusion{evidence: new(evidence)}
+	for _, m := range members {
+		if m.Status == agent.StatusAlive && m.Name != r.Agent.Name() {
+			p := &peer{name: m.Name, addr: m.Addr, status: m.Status, tags: m.Tags}
+			r.noteFailures(p)
+			c.untested = append(c.untested, p)
+		}
+	}
+	c.earlierFailures()
+	return c.checks
+}
+
+func isInDeploy(m *agent.Member) bool {
+	return slices.ContainsFunc(servicesOf(m), func(s servicetag.Service) bool { return s.InDeploy })
+}
+
+// concerns returns the warnings and failures among checks.
+func (d *Doctor) concerns(checks []Check) (concerns []verdict.Concern) {
+	for _, c := range checks {
+		if c.Member == "" {
+			c.Member = d.cfg.Agent.Name()
+		}
+		if c.Result == Warn || c.Result == Fail {
+			concerns = append(concerns, verdict.Concern{Member: c.Member, Text: c.Text})
+		}
+	}
+	return concerns
+}

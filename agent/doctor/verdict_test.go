@@ -1,0 +1,114 @@
+package doctor
+
+import (
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"serf/agent"
+	"serf/agent/agenttest"
+	"serf/agent/internal/verdict"
+	"serf/sim/testutil"
+)
+
+// siteTags are the states of a server. The first is healthy.
+var siteTags = []map[string]string{
+	{"port_http": "80", "release_http": "v1"},
+	{"down_http": "80"},
+	{"down_http": "80", "drain_http": "disk"},
+	{"down_http": "80", "deploying_http": "release", "release_http": "unfinished"},
+	{"port_http": "80", "release_http": "unfinished"},
+	{"lists_http": "/etc/nginx/servers"},
+}
+
+// changeSite makes one random change to the members of w. Member 0 has no service, and keeps running.
+func changeSite(t *testing.T, w *agenttest.World, rng *rand.Rand, isDown []bool) {
+	i := 1 + rng.IntN(len(isDown)-1)
+	switch choice := rng.IntN(10); {
+	case isDown[i]:
+		w.Start(i)
+		isDown[i] = false
+	case choice == 0:
+		w.Crash(i)
+		isDown[i] = true
+	case choice == 1:
+		testutil.Require(t, w.Agents[i].Leave(t.Context()))
+		w.Crash(i)
+		isDown[i] = true
+	case choice == 2 && !slices.Contains(isDown, true):
+		w.Crash(0)
+		w.Start(0)
+	case choice == 3:
+		w.Pass(6 * time.Minute)
+	default:
+		tags := siteTags[rng.IntN(2)*rng.IntN(len(siteTags))]
+		for j := 1; j < len(isDown); j++ {
+			if !isDown[j] && (j == i || choice < 7) {
+				testutil.Require(t, w.Agents[j].SetTags(t.Context(), tags))
+			}
+		}
+	}
+	w.Pass(30 * time.Second)
+}
+
+func TestVerdictIsNotOKWhileDoctorWarns(t *testing.T) {
+	results := make(map[string]int)
+	for seed := range uint64(8) {
+		snapshot := filepath.Join(t.TempDir(), "snapshot")
+		synctest.Test(t, func(t *testing.T) {
+			w := agenttest.Cluster(t, 4, func(i int, c *agent.Config) {
+				if i == 0 {
+					c.SnapshotPath = snapshot
+				}
+			})
+			rng, isDown, d := rand.New(rand.NewPCG(seed, 0)), make([]bool, 4), New(Config{Agent: w.Agents[0]})
+			for step := range 15 {
+				changeSite(t, w, rng, isDown)
+				if d.cfg.Agent != w.Agents[0] {
+					d = New(Config{Agent: w.Agents[0]})
+				}
+				v := d.Verdict()
+				results[v.Result]++
+				checks, err := d.Start(t.Context(), Options{Quick: true})
+				testutil.Require(t, err)
+				var warnings []string
+				for c := range checks {
+					if (c.Result == Warn || c.Result == Fail) && slices.Contains(strings.Fields("cluster peer failures service release render"), c.ID) {
+						warnings = append(warnings, c.Text)
+					}
+				}
+				if v.Result == verdict.OK && len(warnings) > 0 {
+					t.Errorf("seed %d, step %d: the verdict is %q, but the doctor warns: %q", seed, step, v.Text, warnings)
+				}
+				if len(v.Concerns) > 0 && len(warnings) == 0 {
+					t.Errorf("seed %d, step %d: the doctor does not warn about %v", seed, step, v.Concerns)
+				}
+			}
+		})
+	}
+	if results[verdict.OK] == 0 || results[verdict.Warn] == 0 || results[verdict.Bad] == 0 {
+		t.Errorf("got the results %v, want some of each", results)
+	}
+}
+
+func TestVerdictNoticesAHungDeployWithoutAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, passes := agenttest.Cluster(t, 2), 0
+		d := New(Config{Agent: w.Agents[0], MemberFindings: func([]*agent.Member) []Check { passes++; return nil }})
+		w.Pass(time.Minute)
+		d.Verdict()
+		w.Pass(time.Minute)
+		d.Verdict()
+		testutil.Want(t, "passes over the members of an idle cluster", passes, 1)
+
+		testutil.Require(t, w.Agents[1].SetTags(t.Context(), siteTags[3]))
+		w.Pass(time.Minute)
+		testutil.Want(t, "during a deploy", d.Verdict().Result, verdict.OK)
+		w.Pass(runDrainMax)
+		testutil.Want(t, "when it hangs", d.Verdict().Result, verdict.Warn)
+	})
+}

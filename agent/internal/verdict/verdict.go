@@ -1,0 +1,194 @@
+// Package verdict decides whether all is well with the members, services and releases of a cluster.
+// The web page and "serf watch" show the result, and package doctor supplies the concerns.
+package verdict
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"serf/agent"
+	"serf/agent/internal/servicetag"
+	"serf/agent/journal"
+	"serf/membership"
+)
+
+// Results of a verdict.
+const (
+	OK      = "ok"
+	Warn    = "warn"
+	Bad     = "bad"
+	Leaving = "leaving" // the agent no longer follows the cluster
+)
+
+const (
+	concernsMax  = 200 // in a verdict, which each event stream sends
+	namesMax     = 4   // in a sentence
+	nameRunesMax = 60
+)
+
+// Concern is a warning of the doctor. A warning about several members is one Concern for each.
+type Concern struct {
+	Member string `json:"member"`
+	Text   string `json:"text"`
+}
+
+// Verdict is the state of a cluster as one agent sees it.
+type Verdict struct {
+	Result   string    `json:"result"`
+	Text     string    `json:"text"`   // printable sentences
+	Failed   int       `json:"failed"` // members; 0 if the view is doubtful
+	Concerns []Concern `json:"concerns,omitempty"`
+}
+
+// With returns v with more concerns. It is not OK if there are any.
+func (v Verdict) With(concerns []Concern) Verdict {
+	if len(concerns) == 0 {
+		return v
+	}
+	if v.Result == OK {
+		v.Result, v.Text = Warn, "Needs attention: "+concerns[0].Text
+	}
+	room := min(len(concerns), concernsMax-len(v.Concerns))
+	v.Concerns = append(v.Concerns[:len(v.Concerns):len(v.Concerns)], concerns[:room]...)
+	return v
+}
+
+// Of returns the verdict about a member list. Its time grows with the number of members.
+func Of(view agent.RatedView) Verdict {
+	switch {
+	case view.State != membership.StateAlive:
+		return Verdict{Result: Leaving, Text: "This agent is leaving the cluster."}
+	case view.Quality == agent.ViewJoining:
+		return Verdict{Result: Warn, Text: "This agent has not joined its cluster yet."}
+	case view.Quality == agent.ViewRejected:
+		return Verdict{Result: Bad, Text: "The cluster has rejected this agent."}
+	case view.Quality == agent.ViewIsolated:
+		return Verdict{Result: Bad, Text: "This agent has lost contact with its cluster."}
+	}
+	c := count(view.Members)
+	all := fmt.Sprintf("All %s members are alive", number(c.total))
+	if c.total == 2 {
+		all = "Both members are alive"
+	}
+	down := c.down.describe(servicetag.Down)
+	switch {
+	case len(c.failed) > 0:
+		verb := "have"
+		if len(c.failed) == 1 {
+			verb = "has"
+		}
+		text := fmt.Sprintf("%s of %s members %s failed: %s", number(len(c.failed)), number(c.total), verb, list(c.failed))
+		if down != "" {
+			text += ". Also, " + down + "."
+		}
+		return Verdict{Result: Bad, Text: text, Failed: len(c.failed)}
+	case c.total <= 1:
+		return Verdict{Result: Warn, Text: "This agent is the only member of the cluster."}
+	case down != "":
+		v := Verdict{Result: Warn, Text: all + ", but " + down + "."}
+		for service := range c.down.services {
+			if !c.up[service] {
+				v.Result = Bad
+			}
+		}
+		return v
+	case len(c.deploying.members) > 0:
+		return Verdict{Result: OK, Text: all + ", and " + c.deploying.describe(servicetag.Deploying) + "."}
+	}
+	return Verdict{Result: OK, Text: all + "."}
+}
+
+// census holds what a verdict needs from a member list.
+type census struct {
+	total           int // without the members that have left
+	failed          []string
+	up              map[string]bool // by service
+	down, deploying outages
+}
+
+func count(members []*agent.Member) census {
+	c := census{up: make(map[string]bool)}
+	for _, m := range members {
+		if m.Status != agent.StatusLeft {
+			c.total++
+		}
+		if m.Status == agent.StatusFailed {
+			c.failed = append(c.failed, m.Name)
+		}
+		if m.Status != agent.StatusAlive {
+			continue
+		}
+		for _, s := range servicetag.Tags(m.Tags).Services() {
+			switch s.State {
+			case servicetag.Up:
+				c.up[s.Name] = true
+			case servicetag.Down:
+				c.down.add(m.Name, s.Name)
+			case servicetag.Deploying:
+				c.deploying.add(m.Name, s.Name)
+			}
+		}
+	}
+	return c
+}
+
+// outages holds the services in one state, and their members.
+type outages struct {
+	services map[string]bool
+	first    string // service
+	members  []string
+}
+
+func (o *outages) add(member, service string) {
+	if o.services == nil {
+		o.services, o.first = make(map[string]bool), service
+	}
+	o.services[service] = true
+	if len(o.members) == 0 || o.members[len(o.members)-1] != member {
+		o.members = append(o.members, member)
+	}
+}
+
+// describe returns a clause such as "http is down on web1", or "" without outages.
+func (o *outages) describe(state servicetag.State) string {
+	if len(o.members) == 0 {
+		return ""
+	}
+	what, where := name(o.first)+" is", name(o.members[0])
+	if len(o.services) > 1 {
+		what = number(len(o.services)) + " services are"
+	}
+	if len(o.members) > 1 {
+		where = number(len(o.members)) + " members"
+	}
+	return fmt.Sprintf("%s %s on %s", what, state, where)
+}
+
+// list returns up to namesMax names, or fewer and the number of the others.
+func list(names []string) string {
+	rest := ""
+	if len(names) > namesMax {
+		names, rest = names[:namesMax-1], fmt.Sprintf(" and %s more", number(len(names)-namesMax+1))
+	}
+	shown := make([]string, len(names))
+	for i, n := range names {
+		shown[i] = name(n)
+	}
+	return strings.Join(shown, ", ") + rest
+}
+
+func name(text string) string {
+	if runes := []rune(text); len(runes) > nameRunesMax {
+		text = string(runes[:nameRunesMax]) + "…"
+	}
+	return journal.QuoteUnprintable(text)
+}
+
+// number returns n with commas between the thousands.
+func number(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
+}
