@@ -10,6 +10,7 @@ import (
 	"serf/agent/internal/diag"
 	"serf/agent/internal/release"
 	"serf/agent/internal/servicetag"
+	"serf/agent/internal/verdict"
 )
 
 const (
@@ -31,10 +32,11 @@ func (r *run) checkServices() {
 			r.checkOutages(m)
 		}
 	}
-	r.checkRunDrains(alive)
-	r.checkInstalls(alive)
-	r.checkMaintenance(alive)
-	r.checkUnfinished(alive)
+	affected := slices.DeleteFunc(slices.Clone(alive), verdict.IsPlain)
+	r.checkRunDrains(affected)
+	r.checkInstalls(affected)
+	r.checkMaintenance(alive, affected)
+	r.checkUnfinished(affected)
 }
 
 // checkUnfinished reports other members whose install has ended without a version, as after a
@@ -164,20 +166,21 @@ func (r *run) checkInstalls(alive []*agent.Member) {
 
 // checkMaintenance reports services that no member offers, because several are in maintenance. A
 // service with a single member cannot avoid that, and a member that a run has drained returns.
-func (r *run) checkMaintenance(alive []*agent.Member) {
-	drained, offered := make(map[string][]*agent.Member), make(map[string]bool)
-	for _, m := range alive {
+func (r *run) checkMaintenance(alive, affected []*agent.Member) {
+	drained := make(map[string][]*agent.Member)
+	for _, m := range affected {
 		for _, s := range servicesOf(m) {
-			switch s.State {
-			case servicetag.Up, servicetag.Deploying:
-				offered[s.Name] = true
-			case servicetag.Drained:
+			if s.State == servicetag.Drained {
 				drained[s.Name] = append(drained[s.Name], m)
 			}
 		}
 	}
 	for _, service := range slices.Sorted(maps.Keys(drained)) {
-		if members := drained[service]; len(members) > 1 && !offered[service] {
+		offers := func(t servicetag.Tags) bool {
+			state := t.State(service)
+			return state == servicetag.Up || state == servicetag.Deploying
+		}
+		if members := drained[service]; len(members) > 1 && !hasAlive(alive, offers) {
 			r.reportFor(Warn, "serf members shows the reasons of the drains; see the manual: checks.md#draining-a-service",
 				fmt.Sprintf("no alive member offers %s: it is drained on %s", quote(service), memberNames(members)), members...)
 		}

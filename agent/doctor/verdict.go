@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -26,11 +27,25 @@ type verdictCache struct {
 // run would warn about them without testing the network. It requires Config.Agent, sends nothing,
 // and may be called concurrently.
 func (d *Doctor) Verdict() verdict.Verdict {
-	var local []Check
-	if d.cfg.LocalFindings != nil {
-		local = d.cfg.LocalFindings()
+	return d.membersVerdict().With(d.localConcerns())
+}
+
+// localSubjects says what the findings with an ID are about.
+var localSubjects = map[string]string{"service": "its services", "release": "its releases", "render": "its rendered files"}
+
+// localConcerns returns one concern for each test that has a warning in Config.LocalFindings. Their
+// texts can quote scripts and servers, and clients that may not run a doctor can read a verdict.
+func (d *Doctor) localConcerns() (list []verdict.Concern) {
+	if d.cfg.LocalFindings == nil {
+		return nil
 	}
-	return d.membersVerdict().With(d.concerns(local))
+	for _, c := range d.concerns(d.cfg.LocalFindings()) {
+		c.Text = quote(c.Member) + ": serf doctor warns about " + cmp.Or(localSubjects[c.ID], "it")
+		if !slices.Contains(list, c) {
+			list = append(list, c)
+		}
+	}
+	return list
 }
 
 // membersVerdict returns the verdict without Config.LocalFindings.
@@ -47,17 +62,19 @@ func (d *Doctor) membersVerdict() verdict.Verdict {
 	r := &run{Config: d.cfg, started: now, access: d.cfg.Agent.ForDoctor(), collected: &checks}
 	if view.Quality == agent.ViewJoined {
 		for _, name := range r.access.Facts().Lost {
-			checks = append(checks, Check{Result: Warn, Member: name, Text: quote(name) + " has not been reached since this agent started"})
+			checks = append(checks, Check{ID: "peer", Result: Warn, Member: name,
+				Text: quote(name) + " has not been reached since this agent started"})
 		}
 	}
 	r.checkServices()
 	r.checkBalancers()
 	checks = append(checks, r.returnedMembers(view.Members)...)
+	affected := slices.DeleteFunc(slices.Clone(view.Members), verdict.IsPlain)
 	if d.cfg.MemberFindings != nil {
-		checks = append(checks, d.cfg.MemberFindings(view.Members)...)
+		checks = append(checks, d.cfg.MemberFindings(affected)...)
 	}
 	c.view, c.expires, c.verdict = view, time.Time{}, verdict.Of(view).With(d.concerns(checks))
-	if len(checks) > 0 || slices.ContainsFunc(view.Members, isInDeploy) {
+	if len(checks) > 0 || slices.ContainsFunc(affected, isInDeploy) {
 		c.expires = now.Add(verdictAgeMax)
 	}
 	return c.verdict
@@ -93,7 +110,7 @@ func (d *Doctor) concerns(checks []Check) (concerns []verdict.Concern) {
 			c.Member = d.cfg.Agent.Name()
 		}
 		if c.Result == Warn || c.Result == Fail {
-			concerns = append(concerns, verdict.Concern{Member: c.Member, Text: c.Text})
+			concerns = append(concerns, verdict.Concern{ID: c.ID, Member: c.Member, Text: c.Text})
 		}
 	}
 	return concerns

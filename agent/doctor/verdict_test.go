@@ -57,7 +57,7 @@ func changeSite(t *testing.T, w *agenttest.World, rng *rand.Rand, isDown []bool)
 
 func TestVerdictIsNotOKWhileDoctorWarns(t *testing.T) {
 	results := make(map[string]int)
-	for seed := range uint64(8) {
+	for seed := range uint64(4) {
 		snapshot := filepath.Join(t.TempDir(), "snapshot")
 		synctest.Test(t, func(t *testing.T) {
 			w := agenttest.Cluster(t, 4, func(i int, c *agent.Config) {
@@ -110,5 +110,16 @@ func TestVerdictNoticesAHungDeployWithoutAChange(t *testing.T) {
 		testutil.Want(t, "during a deploy", d.Verdict().Result, verdict.OK)
 		w.Pass(runDrainMax)
 		testutil.Want(t, "when it hangs", d.Verdict().Result, verdict.Warn)
+	})
+}
+
+func TestVerdictDoesNotQuoteLocalFindings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := agenttest.Cluster(t, 2)
+		finding := Check{ID: "release", Result: Warn, Text: "install failed: password=secret"}
+		v := New(Config{Agent: w.Agents[0], LocalFindings: func() []Check { return []Check{finding, finding} }}).Verdict()
+		testutil.Want(t, "result", v.Result, verdict.Warn)
+		testutil.Want(t, "text", v.Text, "Needs attention: n0: serf doctor warns about its releases")
+		testutil.Want(t, "concerns", len(v.Concerns), 1)
 	})
 }

@@ -86,6 +86,9 @@ func needJobControl(t *testing.T) {
 	}
 }
 
+// alone matches the first line of the view of an agent without peers.
+const alone = `\AThis agent is the only member.*\n`
+
 func TestWatchFollowsClusterInTerminal(t *testing.T) {
 	t.Parallel()
 	n1 := startAgent(program{}, "n1")
@@ -97,23 +100,23 @@ func TestWatchFollowsClusterInTerminal(t *testing.T) {
 	n1.awaitOutput(t, "Received event: user-event: deploy")
 	w := newTerminal(t, 80, 24)
 	w.run("serf watch -rpc-addr=" + m[2])
-	w.shows(`\A1 alive {49}n1 · health 0 · \d\d:\d\d:\d\d\n-{80}\n` +
-		`\d\d:\d\d:\d\d  user         deploy  v1\.2\n\d\d:\d\d:\d\d  member-join  n1\n\n{19}q quit\n\z`)
+	w.shows(alone + `1 alive {49}n1 · health 0 · \d\d:\d\d:\d\d\n-{80}\n` +
+		`\d\d:\d\d:\d\d  user         deploy  v1\.2\n\d\d:\d\d:\d\d  member-join  n1\n\n{18}q quit\n\z`)
 	n2 := startAgent(program{}, "n2", "-join="+m[1], "-tag", "role=web")
 	defer n2.stop()
 	w.shows(`\A2 alive (.*\n)*.*  member-join  (n1, )?n2$`)
 	n2.awaitOutput(t, banner)
 	n2.signals <- os.Interrupt
-	w.shows(`\A1 alive  1 left .*\nleft  n2  127\.0\.0\.1:\d+  \d+s  role=web\n-{80}\n\S+  member-leave +n2$`)
+	w.shows(alone + `1 alive  1 left .*\nleft  n2  127\.0\.0\.1:\d+  \d+s  role=web\n-{80}\n\S+  member-leave +n2$`)
 	w.tmux("resize-window", "-x", "40", "-y", "10")
-	w.shows(`\A1 alive  1 left .*\nleft  n2  127\.0\.0\.1:\d+  \d+s.*\n-{40}\n(.*\n){6}q quit\n\z`)
+	w.shows(alone + `1 alive  1 left .*\nleft  n2  127\.0\.0\.1:\d+  \d+s.*\n-{40}\n(.*\n){5}q quit\n\z`)
 
 	n1.stop()
 	n1.checkExit(t, 1)
 	w.shows(`\AReconnecting to 127\.0\.0\.1:\d+: .*\n1 alive  1 left`)
 	n1 = startAgent(program{}, "n1", "-rpc-addr="+m[2], "-tag", "release=2")
 	defer n1.stop()
-	w.shows(`\A1 alive  .*\n(.*\n)*\S+  connected `)
+	w.shows(alone + `1 alive  .*\n(.*\n)*\S+  connected `)
 	w.tmux("send-keys", "q")
 	w.shows(`^shell\$ *$`)
 }
@@ -145,7 +148,7 @@ func TestWatchRestoresTerminal(t *testing.T) {
 				t.Errorf("the suspended terminal has %s, want %s", got, mode)
 			}
 			w.run("clear; fg; echo status $?.")
-			w.shows(`\A1 alive `)
+			w.shows(alone + `1 alive `)
 			w.tmux("send-keys", "q")
 		}, 0},
 	} {
@@ -153,7 +156,7 @@ func TestWatchRestoresTerminal(t *testing.T) {
 			needJobControl(t)
 		}
 		w.run("clear; (echo $BASHPID >" + pidFile + "; exec serf watch -rpc-addr=" + addr + "); echo status $?.")
-		w.shows(`\A1 alive `)
+		w.shows(alone + `1 alive `)
 		tt.end()
 		w.shows(fmt.Sprintf(`^status %d\.$`, tt.status))
 		if got := w.mode(); got != mode {
@@ -186,11 +189,11 @@ func TestWatchShowsThatItsAgentIsHung(t *testing.T) {
 	})
 	w := newTerminal(t, 80, 24)
 	w.run("serf watch -rpc-timeout=1h -rpc-addr=" + addr)
-	w.shows(`\A1 alive `)
+	w.shows(alone + `1 alive `)
 	testutil.Require(t, n1.Process.Signal(syscall.SIGSTOP))
 	w.shows(`\ANo response from .*\n1 alive `)
 	testutil.Require(t, n1.Process.Signal(syscall.SIGCONT))
-	w.shows(`\A1 alive `)
+	w.shows(alone + `1 alive `)
 }
 
 func TestWatchRespectsTerminalSettings(t *testing.T) {
@@ -201,7 +204,7 @@ func TestWatchRespectsTerminalSettings(t *testing.T) {
 	w := newTerminal(t, 80, 24)
 	for variable, coloured := range map[string]bool{"NO_COLOR=": true, "NO_COLOR=1": false} {
 		w.run("clear; " + variable + " serf watch -rpc-addr=" + addr)
-		w.shows(`\A1 alive `)
+		w.shows(alone + `1 alive `)
 		if text := w.tmux("capture-pane", "-p", "-e"); strings.Contains(text, "\x1b[") != coloured {
 			t.Errorf("%s: the window has %q", variable, text)
 		}

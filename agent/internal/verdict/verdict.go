@@ -4,10 +4,12 @@ package verdict
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"serf/agent"
+	"serf/agent/internal/release"
 	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 	"serf/membership"
@@ -29,6 +31,7 @@ const (
 
 // Concern is a warning of the doctor. A warning about several members is one Concern for each.
 type Concern struct {
+	ID     string `json:"id"` // as in doctor.Check
 	Member string `json:"member"`
 	Text   string `json:"text"`
 }
@@ -88,7 +91,7 @@ func Of(view agent.RatedView) Verdict {
 	case down != "":
 		v := Verdict{Result: Warn, Text: all + ", but " + down + "."}
 		for service := range c.down.services {
-			if !c.up[service] {
+			if !isUp(view.Members, service) {
 				v.Result = Bad
 			}
 		}
@@ -99,16 +102,32 @@ func Of(view agent.RatedView) Verdict {
 	return Verdict{Result: OK, Text: all + "."}
 }
 
+// IsPlain reports that m has no tag of a service that is out, drained or without a version. It is
+// much faster than listing the services, and true for nearly all members of a large cluster.
+func IsPlain(m *agent.Member) bool {
+	for key, value := range m.Tags {
+		if servicetag.IsOutKey(key) || value == release.Unfinished {
+			return false
+		}
+	}
+	return true
+}
+
+func isUp(members []*agent.Member, service string) bool {
+	return slices.ContainsFunc(members, func(m *agent.Member) bool {
+		return m.Status == agent.StatusAlive && servicetag.StateOf(m.Tags, service) == servicetag.Up
+	})
+}
+
 // census holds what a verdict needs from a member list.
 type census struct {
 	total           int // without the members that have left
 	failed          []string
-	up              map[string]bool // by service
 	down, deploying outages
 }
 
 func count(members []*agent.Member) census {
-	c := census{up: make(map[string]bool)}
+	var c census
 	for _, m := range members {
 		if m.Status != agent.StatusLeft {
 			c.total++
@@ -116,13 +135,11 @@ func count(members []*agent.Member) census {
 		if m.Status == agent.StatusFailed {
 			c.failed = append(c.failed, m.Name)
 		}
-		if m.Status != agent.StatusAlive {
+		if m.Status != agent.StatusAlive || IsPlain(m) {
 			continue
 		}
 		for _, s := range servicetag.Tags(m.Tags).Services() {
 			switch s.State {
-			case servicetag.Up:
-				c.up[s.Name] = true
 			case servicetag.Down:
 				c.down.add(m.Name, s.Name)
 			case servicetag.Deploying:
