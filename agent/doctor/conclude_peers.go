@@ -202,11 +202,10 @@ func (c *conclusion) absence(p *peer) finding {
 		if owner != "" {
 			f.text += ", which is that of " + quote(owner)
 		}
-	case owner == c.local.name && c.otherSource().IsValid():
+	case owner == c.local.name && c.local.BetterAdvertise != "":
 		// Hosts with the same NAT interface, as in Vagrant, all choose its address.
 		f = finding{result: Warn, remote: true, text: "it announces the same address as this agent",
-			remedy: fmt.Sprintf("if the member runs on another host, set -advertise on each host to an address at which the others reach it; "+
-				"in that case, restart this agent with -advertise=%v", netip.AddrPortFrom(c.otherSource(), c.local.bind.Port())) + restartsHere}
+			remedy: fmt.Sprintf("if the member runs, run serf doctor on its host; set -advertise=%s and restart the agent", c.local.BetterAdvertise) + restartsHere}
 	case owner != "", p.anyone.replied():
 		f = finding{result: Warn, remote: true, text: c.successor(p, owner),
 			remedy: "if the member runs, run serf doctor on its host; " + seeAddress}
@@ -397,20 +396,6 @@ func (c *conclusion) witnesses(p *peer) (witnesses, doubters []*peer) {
 		}
 	}
 	return witnesses, doubters
-}
-
-// otherSource returns an address of this host, other than the advertised one, from which it has
-// reached another agent and at which this agent listens. It is not valid if there is none.
-func (c *conclusion) otherSource() netip.Addr {
-	l := &c.local
-	for _, p := range c.allPeers() {
-		listens := l.bind.Addr().IsUnspecified() || l.bind.Addr() == p.seenAs
-		isOther := l.hasAddr(p.seenAs) && !p.seenAs.IsLoopback() && p.seenAs != l.advertised.Addr()
-		if p.stream.replied() && listens && isOther && !l.hasAddr(p.addr.Addr()) {
-			return p.seenAs
-		}
-	}
-	return netip.Addr{}
 }
 
 // successor describes the agent at the address of a member. owner is its name, if it is a member.

@@ -642,11 +642,10 @@ func TestSharedAddressLeadsToHairpinNAT(t *testing.T) {
 }
 
 func TestSharedAddressGetsTheAddressToAdvertise(t *testing.T) {
-	e, second := healthyEvidence(), netip.MustParseAddr("192.168.56.11")
+	e := healthyEvidence()
 	gone(diag.Closed)(e, e.members[0])
-	e.members[0].addr, e.members[1].seenAs = address(1), second
-	e.local.bind, e.local.links[second] = netip.MustParseAddrPort("0.0.0.0:7946"), link{name: "eth1", up: true}
-	const want = "restart this agent with -advertise=192.168.56.11:7946"
+	e.members[0].addr, e.local.BetterAdvertise = address(1), "192.168.56.11:7946"
+	const want = "set -advertise=192.168.56.11:7946 and restart the agent"
 	if got := strings.Join(lines(conclude(e), Warn, Fail), "\n"); !strings.Contains(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
-	"serf/agent/internal/release"
 	"serf/agent/internal/servicetag"
 	"serf/agent/internal/verdict"
 )
@@ -19,6 +18,9 @@ const (
 	outagesMin = 3
 	// runDrainMax is how long a run may keep a service drained without a warning.
 	runDrainMax = 5 * time.Minute
+	// unfinishedMax is how long a server may serve an unfinished install without a warning. Each
+	// install does that during -healthy-for, whose default is a little shorter.
+	unfinishedMax = 15 * time.Second
 )
 
 // checkServices reports what the tags of the members, and their changes, show about services.
@@ -44,9 +46,11 @@ func (r *run) checkServices() {
 func (r *run) checkUnfinished(alive []*agent.Member) {
 	for _, m := range alive {
 		for _, s := range servicesOf(m) {
-			if s.Version == release.Unfinished && !s.InDeploy && s.State != servicetag.Drained && m.Name != r.Agent.Name() {
+			since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).VersionKey())
+			isOverdue := r.started.Sub(since) > unfinishedMax && (!since.IsZero() || !s.InDeploy)
+			if s.Version == servicetag.Unfinished && isOverdue && s.State != servicetag.Drained && m.Name != r.Agent.Name() {
 				r.report(Check{ID: "release", Result: Warn, Member: m.Name, Address: m.Addr.String(),
-					Text:   fmt.Sprintf("%s: the last install of %s has not succeeded, so its version is unknown", quote(m.Name), quote(s.Name)),
+					Text:   fmt.Sprintf("%s: the last install of %s has not succeeded: it has failed, or is still in a long -healthy-for", quote(m.Name), quote(s.Name)),
 					Remedy: fmt.Sprintf("run serf doctor on %s; see the manual: reference/release.md#a-server-is-behind", inRemedy(m))})
 			}
 		}

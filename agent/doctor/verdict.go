@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/internal/servicetag"
 	"serf/agent/internal/verdict"
 )
 
@@ -74,7 +73,7 @@ func (d *Doctor) membersVerdict() verdict.Verdict {
 		checks = append(checks, d.cfg.MemberFindings(affected)...)
 	}
 	c.view, c.expires, c.verdict = view, time.Time{}, verdict.Of(view).With(d.concerns(checks))
-	if len(checks) > 0 || slices.ContainsFunc(affected, isInDeploy) {
+	if len(checks) > 0 || len(affected) > 0 {
 		c.expires = now.Add(verdictAgeMax)
 	}
 	return c.verdict
@@ -97,10 +96,6 @@ func (r *run) returnedMembers(members []*agent.Member) []Check {
 	}
 	c.earlierFailures()
 	return c.checks
-}
-
-func isInDeploy(m *agent.Member) bool {
-	return slices.ContainsFunc(servicesOf(m), func(s servicetag.Service) bool { return s.InDeploy })
 }
 
 // concerns returns the warnings and failures among checks.

@@ -123,3 +123,26 @@ func TestVerdictDoesNotQuoteLocalFindings(t *testing.T) {
 		testutil.Want(t, "concerns", len(v.Concerns), 1)
 	})
 }
+
+// A server returns to service before -healthy-for, and gets its version only afterwards.
+func TestOnlyALastingUnfinishedInstallIsAConcern(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := agenttest.Cluster(t, 2)
+		d, installed, installing, serving := New(Config{Agent: w.Agents[0]}), siteTags[0], siteTags[3], siteTags[4]
+		for i, step := range []struct {
+			tags map[string]string
+			wait time.Duration
+			want string
+		}{
+			{installing, time.Minute, verdict.OK}, {serving, 10 * time.Second, verdict.OK}, {installed, time.Minute, verdict.OK},
+			{installing, time.Minute, verdict.OK}, {serving, 10 * time.Second, verdict.OK}, {serving, 10 * time.Second, verdict.Warn},
+			{installing, 10 * time.Second, verdict.Warn}, {installed, 10 * time.Second, verdict.OK},
+		} {
+			testutil.Require(t, w.Agents[1].SetTags(t.Context(), step.tags))
+			w.Pass(step.wait)
+			if v := d.Verdict(); v.Result != step.want {
+				t.Errorf("step %d: got %v, want %s", i, v, step.want)
+			}
+		}
+	})
+}

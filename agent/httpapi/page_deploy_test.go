@@ -78,7 +78,7 @@ func TestEventsTellHowAReleaseHasEnded(t *testing.T) {
 	url := serve(t, f)
 	ctx := openPage(t, url, 1440, 900)
 	for _, tags := range [][]string{
-		{installing, up + "v1", up + "v1"}, {up + "v2", up + "v1", up + "v1"},
+		{installing, up + "v1", up + "v1"}, {up + "unfinished", up + "v1", up + "v1"}, {up + "v2", up + "v1", up + "v1"},
 		{up + "v2", installing, up + "v1"}, {up + "v2", up + "v1", up + "v1"},
 		{up + "v2", up + "v1", installing}, {up + "v2", up + "v1", up + "unfinished"},
 	} {
@@ -86,7 +86,8 @@ func TestEventsTellHowAReleaseHasEnded(t *testing.T) {
 		request(t, "GET", url+"/v1/members", "") // records the change
 	}
 	for range 2 { // from the stream, and after a reload from the list
-		waitForText(ctx, t, "#events", "host0001 installed http v2, replacing v1", "host0002 returned to http v1", "host0003 failed to install http")
+		waitForText(ctx, t, "#events", "host0001 installed http v2, replacing v1", "host0002 returned to http v1", "host0003 has not finished installing http")
+		waitFor(ctx, t, "no open install of host0001", "!document.querySelector('#events').textContent.includes('host0001 has not')")
 		shoot(ctx, t, "story")
 		if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
 			t.Fatal(err)

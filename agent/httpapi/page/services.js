@@ -54,12 +54,13 @@ export function installOutcome(m, earlier) {
     if (after === unfinished) {
       if (before !== unfinished) earlier.set(key, before);
       const hasEnded = `deploying_${service}` in m.previous.tags && !(`deploying_${service}` in m.tags);
-      if (hasEnded) return { look: 'bad', text: `failed to install ${service}` };
+      // Each install serves for a while before it succeeds, so this is not yet a failure.
+      if (hasEnded) return { service, isOpen: true, look: 'warn', text: `has not finished installing ${service}` };
     } else if (after && after !== before) {
       const old = before === unfinished ? earlier.get(key) : before;
       earlier.delete(key);
-      if (old === after) return { look: 'warn', text: `returned to ${service} ${after}` };
-      return { look: false, text: `installed ${service} ${after}${old ? `, replacing ${old}` : ''}` };
+      if (old === after) return { service, look: 'warn', text: `returned to ${service} ${after}` };
+      return { service, look: false, text: `installed ${service} ${after}${old ? `, replacing ${old}` : ''}` };
     }
   }
   return null;

@@ -1,6 +1,7 @@
 package advertise
 
 import (
+	"net/netip"
 	"sync"
 
 	"serf/agent/internal/diag"
@@ -64,6 +65,12 @@ func (s *shared) wakeReaders() {
 func (c *Checker) AddTo(f *diag.Facts) {
 	d := c.shared.get()
 	f.AdvertiseNetwork, f.RestartAddr, f.ListedAddr = d.network, d.restartAddr, d.listedAddr
+	c.mu.Lock()
+	route := c.routeAddr
+	c.mu.Unlock()
+	if route.IsValid() && route != d.addr.Addr() {
+		f.BetterAdvertise = netip.AddrPortFrom(route, c.cfg.Bound.Port()).String() + localAddrs(c.host).OrNetwork(route, c.cfg.Within)
+	}
 	if d.restartAddr.IsValid() {
 		f.KeepAdvertise = keepingValue(localAddrs(c.host), d.addr, c.cfg.Bound)
 	}

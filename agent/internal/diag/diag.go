@@ -38,7 +38,8 @@ type Access interface {
 	// HasStopped reports whether the member's host refused connections in one of these failures.
 	HasStopped(member string) bool
 	// TaggedSince returns when a member got a tag down_NAME, drain_NAME or deploying_NAME, or
-	// the zero time if this agent has not seen that.
+	// the zero time if this agent has not seen that. For release_NAME, it returns when the member
+	// was first outside a deploy with its present unfinished install.
 	TaggedSince(member, tag string) time.Time
 	// Outages returns how often each service of a member has gone down within OutagesAge. Drains
 	// do not count.
@@ -89,6 +90,9 @@ type Facts struct {
 	// ListedAddr is the last former address that led to this agent, and that the members had to
 	// keep because none was known to reach the advertised address.
 	ListedAddr netip.AddrPort
+	// BetterAdvertise is what the log has advised for the flag -advertise, because a peer could not
+	// reach the advertised address. It is empty without such advice.
+	BetterAdvertise string
 	// AdvertiseNetwork is agent.Config.AdvertiseNetwork.
 	AdvertiseNetwork netip.Prefix
 }

@@ -102,11 +102,13 @@ func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 		delete(i.outages, m.Name)
 		return
 	}
-	for tag := range m.Tags {
-		if !servicetag.IsOutKey(tag) {
+	for tag, value := range m.Tags {
+		since, known := old[tag]
+		// The time of an unfinished install begins when its deploy ends, and outlasts retries.
+		isUnfinished := value == servicetag.Unfinished && (known || servicetag.IsUnfinishedOutsideDeploy(m.Tags, tag))
+		if !servicetag.IsOutKey(tag) && !isUnfinished {
 			continue
 		}
-		since, known := old[tag]
 		// A tag that a member already has when it joins is of unknown age.
 		if !known && change == eventbus.MemberUpdate {
 			since = time.Now()

@@ -38,6 +38,9 @@ const (
 // check with a version that must get no requests.
 const InstallHandler, HeldInstallHandler = "release", "release/held"
 
+// Unfinished is the value of release_NAME during an install, and after one that has failed.
+const Unfinished = "unfinished"
+
 // Name is the name of a service. Its methods return the keys of the tags of that service.
 type Name string
 
@@ -69,6 +72,14 @@ func CutPortKey(key string) (name string, ok bool) { return cut(key, portPrefix)
 
 // CutDownKey returns the NAME in the key down_NAME.
 func CutDownKey(key string) (name string, ok bool) { return cut(key, downPrefix) }
+
+// IsUnfinishedOutsideDeploy reports whether key is a tag release_NAME with the value Unfinished, and
+// t has no tag deploying_NAME.
+func IsUnfinishedOutsideDeploy(t map[string]string, key string) bool {
+	name, isVersion := cut(key, versionPrefix)
+	_, inDeploy := t[deployPrefix+name]
+	return isVersion && t[key] == Unfinished && !inDeploy
+}
 
 // IsOutKey reports whether key has the form down_NAME, drain_NAME or deploying_NAME.
 func IsOutKey(key string) bool {

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"serf/agent"
-	"serf/agent/internal/release"
 	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 	"serf/membership"
@@ -106,7 +105,7 @@ func Of(view agent.RatedView) Verdict {
 // much faster than listing the services, and true for nearly all members of a large cluster.
 func IsPlain(m *agent.Member) bool {
 	for key, value := range m.Tags {
-		if servicetag.IsOutKey(key) || value == release.Unfinished {
+		if servicetag.IsOutKey(key) || value == servicetag.Unfinished {
 			return false
 		}
 	}
