@@ -59,6 +59,7 @@ func (c checks) isTCP(service string) bool {
 type target struct {
 	service, member string
 	addr            netip.AddrPort
+	isTimed         bool // see serverlist.Result.Time
 }
 
 // series is the repeated check of one target.
@@ -71,6 +72,7 @@ type series struct {
 // outcome is the result of one attempt.
 type outcome struct {
 	*series
+	took    time.Duration
 	failure error
 }
 
@@ -81,14 +83,16 @@ type checker struct {
 	outcomes chan outcome
 	samples  chan sampleResult
 	slots    chan struct{} // holds a value for each attempt in progress
-	running  map[target]*series
-	group    sync.WaitGroup
+	// timedSlots is slots for timed attempts, which must not delay the removal of a dead host.
+	timedSlots chan struct{}
+	running    map[target]*series
+	group      sync.WaitGroup
 }
 
 func newChecker(c checks, t timing) *checker {
 	return &checker{
 		checks: c, timing: t, outcomes: make(chan outcome), samples: make(chan sampleResult),
-		slots: make(chan struct{}, attemptsMax),
+		slots: make(chan struct{}, attemptsMax), timedSlots: make(chan struct{}, attemptsMax),
 	}
 }
 
@@ -121,7 +125,7 @@ func (c *checker) accept(o outcome) bool {
 // isSettled reports whether all servers that depend on their checks have a result.
 func (c *checker) isSettled() bool {
 	for _, s := range c.running {
-		if !s.hasResult {
+		if !s.hasResult && !s.isTimed {
 			return false
 		}
 	}
@@ -133,7 +137,7 @@ func (c *checker) repeat(ctx context.Context, s *series) {
 		began := time.Now()
 		failure := c.attempt(ctx, s.target)
 		if ctx.Err() == nil {
-			send(ctx, c.outcomes, outcome{s, failure})
+			send(ctx, c.outcomes, outcome{s, time.Since(began), failure})
 		}
 		sleep(ctx, c.timing.check-time.Since(began))
 	}
@@ -141,19 +145,23 @@ func (c *checker) repeat(ctx context.Context, s *series) {
 
 // attempt checks t once. The wait for a slot is not a part of the timeout.
 func (c *checker) attempt(ctx context.Context, t target) error {
+	slots, timeout := c.slots, c.timing.checkTimeout
+	if t.isTimed {
+		slots, timeout = c.timedSlots, serverlist.Patience
+	}
 	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	deadline := time.Now().Add(c.timing.checkTimeout)
+	deadline := time.Now().Add(timeout)
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	failure := c.checks[t.service].AttemptAt(limited, t.addr)
 	reason := failure
 	if failure != nil && !time.Now().Before(deadline) {
-		reason = fmt.Errorf("no result after %v", c.timing.checkTimeout)
+		reason = fmt.Errorf("no result after %v", timeout)
 	}
 	if c.isUnreached(ctx, t.addr, failure) {
 		return serverlist.Unreached{Err: reason}

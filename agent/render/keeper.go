@@ -147,6 +147,10 @@ func (k *keeper) record(o outcome) {
 	if !k.checker.accept(o) {
 		return // the check is no longer wanted, so its result is outdated
 	}
+	if o.isTimed {
+		k.state.Services[o.service].RecordTime(time.Now(), o.member, o.addr, o.took, o.failure)
+		return
+	}
 	changed := k.state.Services[o.service].Record(time.Now(), o.member, o.addr, o.failure)
 	k.isOutdated = k.isOutdated || changed
 }
@@ -205,7 +209,9 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 		k.checker.follow(ctx, d.targets)
 		k.verdicts.add(d.changes)
 		k.drains.observe(k.reading.view, k.checks)
-		k.input, k.isOutdated, k.isUnsaved = d.input, false, k.isUnsaved || len(d.changes) > 0
+		k.input, k.isUnsaved = d.input, k.isUnsaved || len(d.changes) > 0
+		// While a timed check has no result, the time itself is new input.
+		k.isOutdated = slices.ContainsFunc(d.targets, func(t target) bool { return t.isTimed })
 	}
 	k.checker.startSamples(ctx, now, k.samplers)
 	// Stored servers may have stopped long ago, so the first page waits for their checks.

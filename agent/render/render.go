@@ -170,7 +170,10 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 			mayBeInFile: r.hadFile && r.state.InFile == nil,
 		}
 		for _, s := range result.Check {
-			d.targets = append(d.targets, target{name, s.Name, s.Addr})
+			d.targets = append(d.targets, target{service: name, member: s.Name, addr: s.Addr})
+		}
+		for _, s := range result.Time {
+			d.targets = append(d.targets, target{service: name, member: s.Name, addr: s.Addr, isTimed: true})
 		}
 		if view.Unanswered {
 			// A local server that gets sick during a cut must not make the check count as wrong.

@@ -36,7 +36,7 @@ func (c *checker) startSamples(ctx context.Context, now time.Time, samplers map[
 	for service, s := range samplers {
 		if server, isDue := s.Next(now); isDue {
 			c.group.Go(func() {
-				failure := c.attempt(ctx, target{service, server.Name, server.Addr})
+				failure := c.attempt(ctx, target{service: service, member: server.Name, addr: server.Addr})
 				if ctx.Err() == nil {
 					send(ctx, c.samples, sampleResult{service, server, failure})
 				}
@@ -51,7 +51,7 @@ func (r *renderer) sampleOnce(ctx context.Context, c *checker, service string) {
 	if !exists {
 		return
 	}
-	if err := c.attempt(ctx, target{service, server.Name, server.Addr}); err != nil {
+	if err := c.attempt(ctx, target{service: service, member: server.Name, addr: server.Addr}); err != nil {
 		r.log.printf(levelWarn, "%v", checkFailure(service, []serverlist.SampleFailure{{Name: server.Name, Err: err}}))
 	}
 }

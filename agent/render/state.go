@@ -37,7 +37,7 @@ type state struct {
 func newState(c checks, tags map[string]string) *state {
 	s := &state{Version: stateVersion, Tags: tags, Services: map[string]*serverlist.List{}}
 	for name, check := range c {
-		s.Services[name] = &serverlist.List{Service: name, Unchecked: check == nil}
+		s.Services[name] = &serverlist.List{Service: name, Unchecked: check == nil, IsTimed: check != nil && !c.isTCP(name)}
 	}
 	return s
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -88,9 +89,10 @@ func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
 	wantFile(t, dir+"out", textOf(dir+"template"))
 	examples, _ := filepath.Glob("../../cmd/serf/dist/render/*.tmpl")
 	testutil.Want(t, "examples", len(examples), 7)
-	// An upgrade must not change the lists of sites that use the examples directly.
+	// An upgrade gives sites that use the examples directly this line, and no other change.
+	added := regexp.MustCompile(`(?m)^  timeout check .*\n`)
 	for _, path := range examples {
-		if text := textOf(path); !strings.Contains(textOf(dir+"template"), text) {
+		if text := added.ReplaceAllString(textOf(path), ""); !strings.Contains(textOf(dir+"template"), text) {
 			t.Errorf("%s gives a new text:\n%s", path, text)
 		}
 	}

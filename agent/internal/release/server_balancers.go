@@ -65,8 +65,8 @@ type confirmation struct {
 func (s *Server) SetBalancers(names []string) { s.balancers = names }
 
 // needsBalancers reports whether the job must not run its next script on a listed server. The way
-// back from a bad version must work when nothing else does, and a server that is down has no
-// requests to lose.
+// back from a bad version must work when nothing else does, and the fix for a server that is down
+// must not depend on a load balancer.
 func (s *Server) needsBalancers() bool {
 	// After the turn, a failed check may be a hiccup of a server that still gets requests.
 	isDown := s.job.phase == asking && s.host.Check.failsSince(time.Time{})
@@ -120,7 +120,9 @@ func (s *Server) awaitDrain(now time.Time) {
 	j, c := s.job, &s.job.balancers
 	if !s.needsBalancers() {
 		c.round = nil
-		if now.Sub(s.announcedAt) >= j.release.Drain && now.Sub(c.confirmedAt) >= j.release.Drain {
+		// The way back from a version that hangs must not wait.
+		mayHaveQueue := now.Sub(s.busyAt) < j.release.Drain && !s.goesBack()
+		if now.Sub(s.announcedAt) >= j.release.Drain && now.Sub(c.confirmedAt) >= j.release.Drain && !mayHaveQueue {
 			j.enter(now, storing)
 		}
 		return

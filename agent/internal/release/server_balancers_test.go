@@ -161,3 +161,17 @@ func TestWayBackNeverWaitsForABalancer(t *testing.T) {
 		})
 	}
 }
+
+// A load balancer keeps a server whose check times out in a traffic peak.
+func TestBusyServerIsDrainedExceptInARollback(t *testing.T) {
+	for purpose, isDrained := range map[Purpose]bool{releaseOf(2).Purpose: true, ForRollback: false} {
+		b := newBench(t, installedState(1))
+		b.isBroken, b.host.MayBeBusy = true, true
+		b.run(2 * time.Minute)
+		r := releaseOf(2)
+		r.Purpose = purpose
+		b.startDrain(r)
+		b.host.MayBeBusy = false
+		want(t, "the script has waited for the drain", b.awaitScript() >= r.Drain, isDrained)
+	}
+}

@@ -60,6 +60,12 @@ type entry struct {
 	failure    string    // of the check that made Passes false
 	isSuspect  bool      // its member is
 	early      attempt   // the latest since the member was last reported as failed
+
+	watch  *stopwatch // nil unless the server is timed
+	isBusy bool       // it is announced as down, but may only have a queue
+	// usedAt is the last update that found it in List.Last, and addedAt the first of those in a row.
+	// addedAt is zero for the servers of the first list.
+	usedAt, addedAt time.Time
 }
 
 // attempt is the result of one check of a server.

@@ -16,6 +16,8 @@ type List struct {
 	Service string `json:"-"`
 	// Unchecked reports that the servers must not be probed.
 	Unchecked bool `json:"-"`
+	// IsTimed reports that the check waits for a response, and so shows how busy a server is.
+	IsTimed bool `json:"-"`
 
 	// Ready reports that there has been a trusted view. Until then, an empty list means nothing.
 	Ready bool
@@ -29,6 +31,9 @@ type List struct {
 	outageAt time.Time // when it last listed none, and several sick servers were kept
 	awaited  []Server  // those of them that have not returned
 	reported map[string]Change
+	timed    []*entry // those with a stopwatch
+	pace     pace
+	usedAt   time.Time // see entry.usedAt
 }
 
 // Valid reports whether a decoded list can be used.
@@ -61,7 +66,9 @@ func (l *List) Record(now time.Time, name string, addr netip.AddrPort, failure e
 func (l *List) Update(now time.Time, v View) Result {
 	l.Ready = l.Ready || v.Trusted
 	ignored := l.observe(now, v)
+	timed := l.markBusy(now)
 	result, decisions := l.decide(now)
+	result.Time = timed
 	if len(result.Listed) > 0 {
 		result.Awaited = l.await(now, result.Listed)
 		l.Last, l.listed, l.listedAt = slices.Concat(result.Listed, result.Awaited), result.Listed, now
@@ -81,7 +88,7 @@ func (l *List) samples(listed []Server, self string) []Server {
 	var remote, local []Server
 	for _, s := range listed {
 		switch {
-		case l.Unchecked || l.Known[s.Name].doubt != "":
+		case l.Unchecked || l.Known[s.Name].doubt != "" || l.Known[s.Name].isBusy:
 			// It must not be probed, or it is checked anyway and may really be down.
 		case s.Name == self:
 			local = append(local, s)
@@ -346,6 +353,8 @@ func (l *List) reservesOutnumber(now time.Time) bool {
 // judge reports whether e belongs in the list, and why.
 func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, reason string) {
 	switch {
+	case e.isBusy:
+		return true, "announced as down, but no other server is known to be much quicker"
 	case !e.needsCheck(), e.doubt == doubtUnanswered && e.Passes:
 		// A few lost packets must not log a new reason for every server.
 		return e.Claim == up, string(e.Claim)

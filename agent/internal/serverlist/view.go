@@ -3,6 +3,7 @@
 //
 // Start with [List]. Pass each view to [List.Update], check the servers in [Result.Check], and pass
 // the results to [List.Record]. [Hosts] is the simpler rule for members without a service.
+// The checks in [Result.Time] go to [List.RecordTime], and keep servers that are only busy.
 // [Sampler] finds a check that fails for servers that work.
 //
 // List and Hosts can be stored as JSON. Their unexported fields are valid only within one process.
@@ -118,6 +119,8 @@ type Result struct {
 	Awaited []Server
 	// Check are the servers that depend on their checks now, or will if a suspicion is confirmed.
 	Check []Server
+	// Time are the servers to check with the time limit Patience, for [List.RecordTime].
+	Time []Server
 	// Samples are the announced servers, for a [Sampler].
 	Samples []Server
 	Changes []Change

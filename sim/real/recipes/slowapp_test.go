@@ -26,7 +26,6 @@ type slowApp struct {
 
 	delay    atomic.Int64 // of each response, in nanoseconds, before it gets a worker
 	pageTime atomic.Int64 // for which a page occupies its worker, in nanoseconds
-	checks   atomic.Int64 // the requests of the host's own agent
 
 	mu     sync.Mutex
 	freeAt [slowAppWorkers]time.Time // of each worker, the earliest first
@@ -36,9 +35,6 @@ type slowApp struct {
 const slowAppWorkers = 2
 
 func (a *slowApp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if strings.HasPrefix(r.RemoteAddr, a.host.Host.Addr+":") {
-		a.checks.Add(1)
-	}
 	select {
 	case <-time.After(time.Duration(a.delay.Load())):
 	case <-r.Context().Done():

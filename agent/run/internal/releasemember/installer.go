@@ -119,10 +119,11 @@ func (i *installer) observe(now time.Time) {
 	}
 	i.setBalancers(i.install)
 	var h release.Host
-	h.Announced = servicetag.Tags(i.view.Local.Tags).Service(i.service).IsUp()
+	announced := servicetag.Tags(i.view.Local.Tags).Service(i.service)
+	h.Announced = announced.IsUp()
 	checks := s.runs.ChecksOf(i.service)
 	for _, c := range checks {
-		h.Maintenance = c.Maintenance != ""
+		h.Maintenance, h.MayBeBusy = c.Maintenance != "", announced.IsOutage() && c.TimedOut
 		h.Check = release.Check{Up: c.Up, Down: c.IsDown(), PassedAt: c.PassedAt, FailedAt: c.FailedAt, DownAt: c.DownAt, ExitedAt: c.ExitedAt}
 		if c.Reason != "" {
 			h.Check.Problem = runmember.DescribeCheck(c)
