@@ -9,6 +9,7 @@ import (
 
 	"serf/agent/internal/hostaddr"
 	"serf/agent/internal/netaddr"
+	"serf/agent/internal/snapfile"
 	"serf/transport"
 )
 
@@ -62,8 +63,9 @@ func (c Config) checkNetwork() error {
 	return nil
 }
 
-// advertisedAddr returns the address to announce. configured and network are those of the Config.
-func advertisedAddr(configured netip.AddrPort, network netip.Prefix, bound netip.AddrPort) (netip.AddrPort, error) {
+// advertisedAddr returns the address to announce.
+func (c Config) advertisedAddr(bound netip.AddrPort) (netip.AddrPort, error) {
+	configured, network := c.Cluster.Swim.Advertise, c.AdvertiseNetwork
 	port := cmp.Or(configured.Port(), bound.Port())
 	var chosen netip.AddrPort
 	var err error
@@ -71,7 +73,9 @@ func advertisedAddr(configured netip.AddrPort, network netip.Prefix, bound netip
 	case namesHost(configured):
 		return netip.AddrPortFrom(configured.Addr(), port), nil
 	case network.IsValid():
-		chosen, err = hostaddr.Choose(bound, network)
+		chosen, err = hostaddr.Choose(bound, network, func() netip.Addr {
+			return snapfile.PreviousAddr(c.SnapshotPath, c.RejoinAfterLeave)
+		})
 	case configured.IsValid():
 		// A program advertises what it binds. Members that send to 0.0.0.0 reach their own host.
 		chosen = anyHostAddr(bound)

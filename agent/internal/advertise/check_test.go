@@ -277,12 +277,12 @@ func TestSharedAddressIsLogged(t *testing.T) {
 
 func TestLogDoesNotOfferThePresentNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBoot(t, startingAt("10.88.0.1", "10.0.0.0/8"))
-		b.changeHost("podman", "alias")
+		b := newBoot(t, startingAt("10.8.0.1", "10.0.0.0/8"))
+		b.changeHost("tunnel", "alias")
 		p, _ := b.NoteState(withPort("10.9.0.100").Addr(), seed, tableOf(true, alive("db", b.current())), true)
 		go b.Test(t.Context(), p, acksAtSource)
 		time.Sleep(time.Minute)
-		b.wantLines("the network of these addresses, which must not contain 10.88.0.1", 1)
+		b.wantLines("the network of these addresses, which must not contain 10.8.0.1", 1)
 		testutil.Want(t, "remedy", strings.Join(linesAbout(b.cfg.Log, "-advertise="), "\n"), "-advertise=10.9.0.100:7946")
 	})
 }

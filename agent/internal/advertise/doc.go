@@ -27,8 +27,9 @@
 //	retirement  A listing. An ack has arrived at the address,    none; the members drop the
 //	            or the operator has selected it on this host.    listed address
 //
-// The source address is the one from which the host sends to the peer. It counts only if a new
-// start would choose it, and if it is the new address of its row. A listing is a member's record of
+// The source address is the one from which the host sends to the peer. It counts only if it is the
+// new address of its row, and if a new start would choose it or it leads from a bridge for
+// containers to an address with /32 in the network (hostaddr.List.Standalone). A listing is a member's record of
 // this agent with another address, where the pings of members arrive at this agent. It is outdated
 // if at least as many of the tested members use only the present address: they reach it, and do not
 // list or do not reach the other one. Containers on this host do not count: see withoutContainers.

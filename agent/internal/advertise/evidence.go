@@ -25,6 +25,7 @@ func (c *Checker) judgeChoice(ctx context.Context, p Path, acked func(swim.PathT
 	defer cancel()
 	source := c.host.permanent(p.local)
 	h, err := readHost(c.host, c.cfg.Within)
+	h.addrs = c.host.withGuestBridges(h.addrs)
 	isReplaceable := err == nil && c.shared.get().mayCorrectTo(source, h)
 	if isReplaceable && !p.isReturn {
 		others.Go(func() { c.askWitnesses(ctx, p, acked) })

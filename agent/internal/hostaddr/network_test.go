@@ -187,3 +187,28 @@ func TestAmbiguityHasOnlyTheAddressesOfItsText(t *testing.T) {
 		}
 	}
 }
+
+func TestStartKeepsAnAddressWithoutASubnet(t *testing.T) {
+	const own = "eth1 10.9.0.3/32"
+	for _, tt := range []struct {
+		name, previous, want string
+		host                 List
+	}{
+		{"Podman was installed", "10.9.0.3", "10.9.0.3", layout(own, "podman0 10.88.0.1/16")},
+		{"two bridges", "10.9.0.3", "10.9.0.3", layout(own, "podman0 10.88.0.1/16", "podman1 10.89.0.1/24")},
+		{"Flannel", "10.9.0.3", "10.9.0.3", layout(own, "cni0 10.244.1.1/24", "flannel.1 10.244.1.0/32")},
+		{"cluster on an overlay", "10.8.0.3", "10.8.0.3", layout(own, "wg0 10.8.0.3/24")},
+		{"first start", "", "10.8.0.3", layout(own, "wg0 10.8.0.3/24")},
+		{"cloned disk", "10.9.0.4", "10.8.0.3", layout(own, "wg0 10.8.0.3/24")},
+		{"interface is down", "10.9.0.3", "10.8.0.3", layout(own+" down", "wg0 10.8.0.3/24")},
+		{"floating on the same interface", "10.7.0.1", "10.9.0.3", layout("eth0 10.7.0.1/32 10.9.0.3/24")},
+		{"floating in the same subnet", "10.9.0.100", "10.9.0.3", layout("vrrp 10.9.0.100/32", "eth0 10.9.0.3/24")},
+		{"shared on loopback", "10.7.0.1", "10.9.0.3", layout("lo 10.7.0.1/32", "eth0 10.9.0.3/24")},
+	} {
+		previous, _ := netip.ParseAddr(tt.previous)
+		got, err := tt.host.AtStart(netip.MustParsePrefix("10.0.0.0/8"), func() netip.Addr { return previous })
+		if err != nil || got.IP().String() != tt.want {
+			t.Errorf("%s: got %v, %v, want %s", tt.name, got.IP(), err, tt.want)
+		}
+	}
+}

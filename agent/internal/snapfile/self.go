@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 
 	"serf/membership/snapshot"
@@ -18,6 +19,27 @@ type Self struct {
 	// Seeds maps each configured join address to its IP address and port. The value is zero for a
 	// host name or a list.
 	Seeds map[string]netip.AddrPort
+}
+
+// PreviousAddr returns the address that the writer of the snapshot at path has announced last. It is
+// invalid if the file does not tell. It changes nothing.
+func PreviousAddr(path string, rejoin bool) netip.Addr {
+	if info, err := stat(osDisk{}, path); err != nil || info == nil {
+		return netip.Addr{} // Open reports the error
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer f.Close()
+	state, _ := snapshot.Replay(f, rejoin)
+	r := state.Recovered()
+	for _, m := range r.Alive {
+		if m.Name == r.Node {
+			return m.Addr.Addr()
+		}
+	}
+	return netip.Addr{}
 }
 
 // seedsHash returns a hash of the join addresses. It is never 0, also without any.
