@@ -20,7 +20,7 @@ func TestFunctionsOfConsulTemplate(t *testing.T) {
 		`{{range service "http|passing"}}{{.Port}};{{end}}`:                  "80;81;",
 		`{{range service "http" "passing"}}{{.Port}};{{end}}`:                "80;81;",
 		`{{range service "kept|passing" "optional"}}x{{else}}none{{end}}`:    "none",
-		`{{env "RENDER_DOMAIN"}}[{{env "RENDER_UNSET"}}]`:                    "example.com[]",
+		`{{env "RENDER_DOMAIN"}}[{{or (env "RENDER_UNSET") ""}}]`:            "example.com[]",
 		`{{range members}}{{.Node | replaceAll "_" "-"}};{{end}}`:            "db-1-2;db-1;",
 		`{{replaceAll "." "_" "a.b.c"}} {{or (env "RENDER_UNSET") "other"}}`: "a_b_c other",
 	} {
@@ -30,12 +30,27 @@ func TestFunctionsOfConsulTemplate(t *testing.T) {
 	}
 }
 
+func TestOnlyAVariableThatIsNeededMustBeSet(t *testing.T) {
+	t.Setenv("RENDER_EMPTY", "")
+	for text, isNeeded := range map[string]bool{
+		`{{env "RENDER_UNSET"}}`:                                 true,
+		`{{or "" (env "RENDER_UNSET")}}`:                         true,
+		`{{$x := env "RENDER_UNSET"}}{{$x}}`:                     true,
+		`{{env "RENDER_EMPTY"}}`:                                 false,
+		`{{if eq (env "RENDER_UNSET") "prod"}}x{{end}}`:          false,
+		`{{$x := env "RENDER_UNSET"}}{{if $x}}{{$x}}{{end}}`:     false,
+		`{{if env "RENDER_EMPTY"}}{{env "RENDER_UNSET"}}{{end}}`: false,
+		`{{or (env (print "RENDER_" "UNSET")) "1"}}`:             false,
+	} {
+		_, err := layoutOf(t, `{{members}}`+text)
+		testutil.Want(t, text, err != nil, isNeeded)
+	}
+}
+
 func TestUnsetVariableGetsOneWarning(t *testing.T) {
 	t.Setenv("RENDER_EMPTY", "")
 	for call, want := range map[string]int{
-		`{{env "RENDER_UNSET"}}`:                  1,
 		`{{print "RENDER_" "UNSET" | env}}`:       1,
-		`{{or "" (env "RENDER_UNSET")}}`:          1,
 		`{{env "RENDER_EMPTY"}}`:                  0,
 		`{{or (env "RENDER_UNSET") ""}}`:          0,
 		`{{with env "RENDER_UNSET"}}{{.}}{{end}}`: 0,

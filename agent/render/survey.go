@@ -3,6 +3,7 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -27,6 +28,10 @@ type survey struct {
 	// possibleSecrets counts the uses of env, except those whose name and value are both harmless,
 	// and a secret in the text itself.
 	possibleSecrets int
+	// namedVariables has all that it names with a constant.
+	namedVariables map[string]bool
+	// holders has the environment variables from which each template variable was computed.
+	holders map[string][]string
 }
 
 // surveyOf also returns the first unknown field or service.
@@ -34,7 +39,7 @@ func surveyOf(t *template.Template, c checks) (s survey, err error) {
 	s = survey{
 		functions: map[string]bool{}, fields: map[string]bool{}, services: map[string]bool{},
 		emptyBranches: map[string]string{}, computedBranches: map[string]string{},
-		testedVariables: map[string]bool{},
+		testedVariables: map[string]bool{}, namedVariables: map[string]bool{}, holders: map[string][]string{},
 	}
 	for _, part := range t.Templates() {
 		variables := map[string]*parse.PipeNode{}
@@ -73,9 +78,16 @@ func (s *survey) note(n parse.Node) {
 		s.noteTest(n.Pipe)
 	case *parse.WithNode:
 		s.noteTest(n.Pipe)
+	case *parse.PipeNode:
+		for i := 0; n != nil && i < len(n.Decl); i++ {
+			s.holders[n.Decl[i].Ident[0]] = append(s.holders[n.Decl[i].Ident[0]], s.variablesIn(n)...)
+		}
 	case *parse.CommandNode:
 		if name, isConstant := variableOf(n); isConstant && addrlist.IsPlainSetting(name, os.Getenv(name)) {
 			s.possibleSecrets--
+		}
+		if name, isConstant := variableOf(n); isConstant {
+			s.namedVariables[name] = true
 		}
 		if q, isConstant, _ := queryOf(n); isConstant {
 			s.services[q.name] = true
@@ -88,15 +100,26 @@ func (s *survey) note(n parse.Node) {
 	}
 }
 
-// noteTest records the variable of a condition that is a plain call of "env".
+// noteTest records the environment variables of a condition.
 func (s *survey) noteTest(condition parse.Node) {
-	pipe, isPipe := condition.(*parse.PipeNode)
-	if !isPipe || len(pipe.Cmds) != 1 {
-		return
-	}
-	if name, isConstant := variableOf(pipe.Cmds[0]); isConstant {
+	for _, name := range s.variablesIn(condition) {
 		s.testedVariables[name] = true
 	}
+}
+
+// variablesIn returns the environment variables on which n depends, without duplicates.
+func (s *survey) variablesIn(n parse.Node) (names []string) {
+	walk(n, func(n parse.Node) {
+		switch n := n.(type) {
+		case *parse.VariableNode:
+			names = append(names, s.holders[n.Ident[0]]...)
+		case *parse.CommandNode:
+			if name, isConstant := variableOf(n); isConstant {
+				names = append(names, name)
+			}
+		}
+	})
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // variableOf returns the name in a call of "env" with a constant.
@@ -107,6 +130,17 @@ func variableOf(call *parse.CommandNode) (name string, isConstant bool) {
 		}
 	}
 	return "", false
+}
+
+// checkVariables returns an error if the template needs one of the unset variables. A computed name
+// does not count, because the survey cannot tell whether the template tests it.
+func (s *survey) checkVariables(unset map[string]bool) error {
+	for _, name := range slices.Sorted(maps.Keys(unset)) {
+		if s.namedVariables[name] && !s.testedVariables[name] {
+			return fmt.Errorf(`the environment variable %q is not set; set it, or write (or (env %[1]q) "") if it is optional`, name)
+		}
+	}
+	return nil
 }
 
 // expectsEmptyList reports whether branch has an {{else}} that its author may also expect in an

@@ -158,7 +158,7 @@ func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 		err = cause // the template is not at fault
 	}
 	err = explainIndex(err, p.emptyQueries())
-	if err := cmp.Or(p.guard.err, err, p.checkUnserved()); err != nil {
+	if err := cmp.Or(p.guard.err, err, p.checkUnserved(), l.checkVariables(p.unset)); err != nil {
 		return nil, err
 	}
 	if len(p.emptyQueries()) > 0 {
