@@ -47,7 +47,7 @@ func (m member) Tag(key, fallback string) string {
 
 // Number returns the value of a tag if it is a positive integer, and otherwise fallback.
 func (m member) Number(key string, fallback int) int {
-	text := m.tag(key, func(text string) bool { return positive(text) != 0 })
+	text := m.tag(key, func(text string) bool { return positive(text) != 0 || (text == "0" && fallback == 0) })
 	return cmp.Or(positive(text), fallback)
 }
 
@@ -78,8 +78,8 @@ func toWord(text string) string {
 type badTag struct{ member, key, value string }
 
 // present returns the list of a service as a template sees it. Invalid tags are added to bad when
-// they are used.
-func present(service string, list []serverlist.Server, bad map[badTag]bool) []server {
+// they are used, and a server is added to idle if the default has replaced its weight of 0.
+func present(service string, list []serverlist.Server, bad map[badTag]bool, idle map[serverKey]bool) []server {
 	servers := make([]server, len(list))
 	for i, node := range nodeNames(list) {
 		s := list[i]
@@ -87,6 +87,9 @@ func present(service string, list []serverlist.Server, bad map[badTag]bool) []se
 			value, isSet := s.Tags[key]
 			if isSet && !isValid(value) {
 				bad[badTag{s.Name, key, value}] = true
+				if key == "weight" && value == "0" && service != membersKey {
+					idle[serverKey{service, s.Name}] = true
+				}
 				return ""
 			}
 			return value

@@ -89,6 +89,8 @@ type page struct {
 	unserved map[string]bool                // the services that it got without a first server
 	unset    map[string]bool                // the environment variables that it has found unset
 	badTags  map[badTag]bool
+	// idle has the servers whose weight of 0 it has read, and spared those of an earlier execution.
+	idle, spared map[serverKey]bool
 
 	mayHaveSecret bool // the template may have one, if only in a branch that was not taken
 }
@@ -98,7 +100,7 @@ func newPage(ctx context.Context, input lists) *page {
 		guard: guard{ctx: ctx}, input: input, results: map[query][]server{},
 		given: map[string][]serverlist.Server{}, used: map[string][]server{},
 		kept: map[string]bool{}, omitted: map[string]bool{}, unserved: map[string]bool{},
-		unset: map[string]bool{}, badTags: map[badTag]bool{},
+		unset: map[string]bool{}, badTags: map[badTag]bool{}, idle: map[serverKey]bool{},
 	}
 }
 
@@ -248,12 +250,27 @@ func (p *page) members() (members []member, _ error) {
 // use returns servers as the template sees them. If the template gets a list both with and without
 // its sick servers, the page records the longer one.
 func (p *page) use(key string, servers []serverlist.Server) []server {
-	result := present(key, servers, p.badTags)
+	result := p.withoutSpared(key, servers, present(key, servers, p.badTags, p.idle))
 	if len(servers) >= len(p.given[key]) {
 		p.given[key] = servers
 	}
 	if len(result) > len(p.used[key]) {
 		p.used[key] = result
+	}
+	return result
+}
+
+// withoutSpared removes the servers with weight 0 from presented, unless no other server works. A
+// release knows no weights, so it may drain the last of the others.
+func (p *page) withoutSpared(key string, servers []serverlist.Server, presented []server) (result []server) {
+	isUsed := func(s serverlist.Server) bool { return !p.spared[serverKey{key, s.Name}] }
+	if len(p.spared) == 0 || !slices.ContainsFunc(p.input[key].working(), isUsed) {
+		return presented
+	}
+	for i, s := range servers {
+		if isUsed(s) {
+			result = append(result, presented[i])
+		}
 	}
 	return result
 }

@@ -152,7 +152,18 @@ var errTooSlow = errors.New("the template has not finished")
 func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, fmt.Errorf("%w within %v", errTooSlow, l.timeout))
 	defer cancel()
+	p, err := l.execute(ctx, input, nil)
+	if err != nil || len(p.idle) == 0 {
+		return p, err
+	}
+	// nginx rejects a weight of 0. Only an execution shows for which lists the template uses weights.
+	return l.execute(ctx, input, p.idle)
+}
+
+// execute omits the servers in spared.
+func (l *layout) execute(ctx context.Context, input lists, spared map[serverKey]bool) (*page, error) {
 	p := newPage(ctx, input)
+	p.spared = spared
 	err := l.template.Funcs(p.functions()).Funcs(p.guard.hooks()).Execute(p, struct{}{})
 	if cause, ok := errors.AsType[unknownList](err); ok {
 		err = cause // the template is not at fault

@@ -59,6 +59,25 @@ func TestTemplateFields(t *testing.T) {
 	}
 }
 
+func TestWeightZeroOmitsAServerWhileAnotherWorks(t *testing.T) {
+	input := testLists()
+	input["http"].servers[0].Tags["weight"], input["http"].servers[0].Tags["port"] = "0", "0"
+	input["kept"] = list{servers: input["http"].servers[:1], isReady: true}
+	for text, want := range map[string]string{
+		`{{range service "http"}}{{.Number "weight" 1}};{{end}}`: "10;",
+		`{{range service "kept"}}{{.Number "weight" 1}};{{end}}`: "1;",
+		`{{range service "http"}}{{.Number "weight" 0}};{{end}}`: "0;10;",
+		`{{range service "http"}}{{.Number "port" 80}};{{end}}`:  "80;80;",
+		`{{range members}}{{.Number "weight" 1}};{{end}}`:        "1;10;",
+	} {
+		l, err := layoutOf(t, text)
+		testutil.Require(t, err)
+		p, err := l.fill(t.Context(), input)
+		testutil.Require(t, err)
+		testutil.Want(t, text, string(p.text), want)
+	}
+}
+
 func TestServiceThatNeverHadAServerBlocksTheFile(t *testing.T) {
 	_, err := fillText(t, `{{service "http"}}{{service "new"}}`)
 	wantError(t, err, `the service "new" has no server yet`)
