@@ -19,7 +19,7 @@ import (
 // be modified.
 type index struct {
 	alive []*eventbus.Member
-	names map[string][]*eventbus.Member // members that have not left
+	names map[string][]*eventbus.Member // members that have not left, or may be restarting
 	tags  map[string][]*eventbus.Member // alive members by VALUE.KEY; both can contain dots
 	ports map[string][]*eventbus.Member // alive members by service
 	// Names that exist in DNS because they are the end of longer ones, such as example.com for the
@@ -84,9 +84,7 @@ func newIndex(members []*eventbus.Member) *index {
 	for _, m := range members {
 		x.families[typeOf(m.Addr.Addr())] = true
 		if m.Status != eventbus.StatusLeft {
-			name := lower(m.Name)
-			x.names[name] = append(x.names[name], m)
-			eachEnd(name, func(end string) { x.nameEnds[end] = true })
+			x.addName(m)
 		}
 		if m.Status == eventbus.StatusAlive {
 			x.alive = append(x.alive, m)
@@ -95,6 +93,12 @@ func newIndex(members []*eventbus.Member) *index {
 	}
 	x.ports["serf"] = x.alive
 	return x
+}
+
+func (x *index) addName(m *eventbus.Member) {
+	name := lower(m.Name)
+	x.names[name] = append(x.names[name], m)
+	eachEnd(name, func(end string) { x.nameEnds[end] = true })
 }
 
 func (x *index) addTags(m *eventbus.Member) {

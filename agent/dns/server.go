@@ -96,9 +96,10 @@ type Server struct {
 	close  context.CancelFunc
 	seed   maphash.Seed // of indexOf
 
-	mu     sync.Mutex
-	serial uint32 // of the zone: the time of its last change
-	index  *index // nil before the first request
+	mu       sync.Mutex
+	serial   uint32 // of the zone: the time of its last change
+	index    *index // nil if the next request must build it
+	restarts restarts
 
 	queries, malformed, rateLimited, partial atomic.Uint64
 	connectionsRefused, connectionsDelayed   atomic.Uint64
@@ -137,6 +138,7 @@ func Listen(cfg Config) (*Server, error) {
 		s.wg.Go(func() { s.servePackets(conn) })
 	}
 	s.wg.Go(s.serveConns)
+	s.wg.Go(s.observeRestarts)
 	return s, nil
 }
 
@@ -192,8 +194,10 @@ func (s *Server) zone() *zone {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	view, now := s.cfg.RatedView(), time.Now()
+	s.observe(now, view)
 	if s.index.isDue(now, view.Generation) || (s.index.missing == nil) != (view.Quality == agent.ViewJoined) {
 		s.index = indexOf(view, s.seed)
+		s.restarts.addTo(s.index)
 		s.index.builtAt, s.index.took = now, time.Since(now)
 		s.serial = max(s.serial+1, uint32(now.Unix()))
 	}

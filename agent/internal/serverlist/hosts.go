@@ -8,8 +8,12 @@ import (
 	"time"
 )
 
-// Hosts has the members that are alive or failed. A hosts file or a monitoring system should keep
-// a host that is sick. The zero value is ready for use.
+// RestartWithin is how long a member stays listed after it leaves. Every restart of an agent begins
+// with a leave, although its host keeps running.
+const RestartWithin = 2 * time.Minute
+
+// Hosts has the members that are alive, failed or restarting. A hosts file or a monitoring system
+// should keep a host that is sick. The zero value is ready for use.
 type Hosts struct {
 	// Ready reports that there has been a trusted view.
 	Ready bool
@@ -41,8 +45,14 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 	}
 	objections := make(map[string]string, len(v.Members))
 	occupied := make(map[netip.AddrPort]bool, len(v.Members))
+	isAliveAt, hasLeft := make(map[netip.Addr]bool, len(v.Members)), make(map[string]bool)
 	for _, m := range v.Members {
 		occupied[m.Addr] = true
+		if m.isAlive() {
+			isAliveAt[m.Addr.Addr()] = true
+		} else if m.hasLeft() && !m.Excluded {
+			hasLeft[m.Name] = true
+		}
 		objections[m.Name] = objectionTo(m)
 		if objections[m.Name] == "" {
 			result.Changes = append(result.Changes, h.observe(now, v, m)...)
@@ -59,7 +69,9 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		if !isInView && !mayReturn {
 			objection = "it is no longer a member"
 		}
-		if objection == "" || !v.Trusted {
+		// A failed member that leaves was forced to, and is not restarting.
+		mayRestart := hasLeft[name] && known.FailedAt.IsZero() && now.Sub(known.Seen) < RestartWithin
+		if objection == "" || (mayRestart && !isAliveAt[known.Addr.Addr()]) || !v.Trusted {
 			result.Listed = append(result.Listed, known.Server)
 			continue
 		}

@@ -4,12 +4,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestHosts(t *testing.T) {
 	for name, steps := range map[string][]step{
-		"sick hosts stay":   {{view: "a,failed b,down c,untagged d,failed", want: "a b c d"}},
-		"departures":        {{view: "a,left b,excluded d", want: "d"}},
+		"sick hosts stay": {{view: "a,failed b,down c,untagged d,failed", want: "a b c d"}},
+		"departures":      {{view: "a,left b,excluded d", want: "a d"}, {view: "a,left d", after: RestartWithin, want: "d"}},
+		"rolling restart": {
+			{view: "a,left b c", want: "a b c"}, {view: "restarted", want: "a b c"}, {view: "restarted a b c", want: "a b c"},
+			{view: "restarted a b c,left", after: time.Minute, want: "a b c"}, {view: "restarted a b c", after: time.Hour, want: "a b c"},
+		},
+		"left and pruned":   {{view: "a,left b c", want: "a b c"}, {view: "b c", want: "b c"}},
+		"failed, then left": {{view: "a,failed b c", want: "a b c"}, {view: "a,left b c", want: "b c"}},
+		"address is reused": {{view: "a,left b c d,@a", want: "b c d"}},
 		"all pruned":        {{view: "", want: ""}},
 		"doubts only add":   {{view: "doubtful a,left d", want: "a b c d"}, {view: "away", after: ReserveAfter, want: "a b c d"}},
 		"not rejoined yet":  {{view: "restarted", want: "a b c"}, {view: "restarted a b", want: "a b"}},
