@@ -33,7 +33,7 @@ var substitutes = []struct{ names, advice string }{
 	{"timestamp", "omit it, because each execution would change the file"},
 	{".NodeAddress .ServiceAddress", "use .Address"},
 	{".Name", "only servers and services have it; a member has .Node"},
-	{".Status .Checks", "omit it, because only working servers are listed"},
+	{".Status .Checks", "omit it; service lists the servers that should get requests, and members also lists failed ones"},
 	{".Weights", `use .Number "weight" 1`},
 }
 

@@ -3,7 +3,9 @@ package render
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
+	"net/netip"
 	"strconv"
 	"strings"
 
@@ -14,7 +16,7 @@ import (
 // quotation mark or a line break.
 
 // fieldNames are the fields and methods of a server.
-var fieldNames = []string{"Node", "Address", "Port", "HostPort", "Name", "ID", "Tag", "Number"}
+var fieldNames = []string{"Node", "Address", "Port", "HostPort", "Name", "ID", "Tag", "Number", "Network", "Base64"}
 
 // member is an element of the template function "members".
 type member struct {
@@ -43,6 +45,23 @@ func (s service) String() string { return s.Name }
 // Tag returns the value of a tag if it is a plain word, and otherwise fallback.
 func (m member) Tag(key, fallback string) string {
 	return cmp.Or(m.tag(key, isWord), fallback)
+}
+
+// Network returns the value of a tag if it is an IP address or a network, and otherwise fallback.
+func (m member) Network(key, fallback string) string {
+	return cmp.Or(m.tag(key, func(text string) bool {
+		addr, addrErr := netip.ParseAddr(text)
+		_, prefixErr := netip.ParsePrefix(text)
+		return (addrErr == nil && addr.Zone() == "") || prefixErr == nil
+	}), fallback)
+}
+
+// Base64 returns the value of a tag if it is in base64, as a public key is, and otherwise fallback.
+func (m member) Base64(key, fallback string) string {
+	return cmp.Or(m.tag(key, func(text string) bool {
+		raw, _ := base64.StdEncoding.DecodeString(text)
+		return base64.StdEncoding.EncodeToString(raw) == text // the decoder skips line breaks
+	}), fallback)
 }
 
 // Number returns the value of a tag if it is a positive integer, and otherwise fallback.

@@ -59,6 +59,20 @@ func TestTemplateFields(t *testing.T) {
 	}
 }
 
+func TestKeysAndNetworksArePrintedOnlyOnRequest(t *testing.T) {
+	l, err := layoutOf(t, `{{range members}}{{.Tag "t" "-"}} {{.Network "t" "-"}} {{.Base64 "t" "-"}}{{end}}`)
+	testutil.Require(t, err)
+	for value, want := range map[string]string{
+		"10.201.0.0/24": "- 10.201.0.0/24 -", "fd00::1": "- fd00::1 -", "OPd3/+wgE8s=": "- - OPd3/+wgE8s=",
+		"fe80::1%a b": "- - -", "OPd3\n/+wgE8s=": "- - -", "10.0.0.0/8, 0.0.0.0/0": "- - -",
+	} {
+		host := serverlist.Server{Name: "a", Addr: netip.MustParseAddrPort("10.0.0.1:7946"), Tags: map[string]string{"t": value}}
+		p, err := l.fill(t.Context(), lists{membersKey: {servers: []serverlist.Server{host}, isReady: true}})
+		testutil.Require(t, err)
+		testutil.Want(t, value, string(p.text), want)
+	}
+}
+
 func TestWeightZeroOmitsAServerWhileAnotherWorks(t *testing.T) {
 	input := testLists()
 	input["http"].servers[0].Tags["weight"], input["http"].servers[0].Tags["port"] = "0", "0"
