@@ -267,3 +267,25 @@ func TestPausedHostRunsNoOldQuery(t *testing.T) {
 	s, _ := w.Stats(2)
 	testutil.Want(t, "counted", s.Queries.Expired, 1)
 }
+
+// The restarted host may get the two events in either order.
+func TestRestartedHostRunsOnlyTheEqualEventThatItMissed(t *testing.T) {
+	for seed := range uint64(8) {
+		o := Options{Seed: seed, Hosts: 3, Network: lan, Direct: true}
+		o.StartupOf = func(int) Startup { return Startup{Snapshot: true} }
+		w := newWorld(t, o)
+		form(t, w)
+		w.Partition(0)
+		testutil.Require(t, w.EqualEvent(0))
+		testutil.Require(t, w.EqualEvent(1))
+		w.Run(3 * time.Second)
+		for range 2 {
+			w.Crash(2)
+			w.Heal()
+			w.Run(5 * time.Second)
+			testutil.Require(t, w.Start(2))
+			w.Run(time.Minute)
+			heardByAll(t, w, "equal", 2)
+		}
+	}
+}
