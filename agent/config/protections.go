@@ -140,8 +140,8 @@ func protectionsIn(path, remedy string) (found []skippedProtection) {
 func protectionsAt(path string) (found []skippedProtection) {
 	paths, _ := filesOf(path) // a stray argument need not be a path
 	for _, path := range paths {
-		found = append(found, protectionsIn(path, "pass that file with -config-file; check for a variable that is not set, "+
-			"or a stray argument before the flag")...)
+		found = append(found, protectionsIn(path, "pass that file with -config-file, and check for an unset variable "+
+			"or a stray argument before that flag")...)
 	}
 	return found
 }
