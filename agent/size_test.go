@@ -28,7 +28,7 @@ func main() {
 
 // memberBytesMax is a little above the measured size of smallestMember. The standard library is
 // most of that size, so no limit holds for a version of Go that is not listed.
-var memberBytesMax = map[string]int{"linux/amd64 go1.26": 6_800_000, "linux/amd64 go1.27": 7_750_000}
+var memberBytesMax = map[string]int{"linux/amd64 go1.27": 7_750_000}
 
 // TestEmbeddedMemberIsSmall builds the smallest program that is a member. What package agent uses
 // is part of all programs that embed it.

@@ -160,8 +160,8 @@ func rejoinQuotedSettings(addrs []string) []string {
 	return addrs
 }
 
-// unmarshalStrings decodes a JSON array or object of strings. The error for another type is the
-// same with all versions of Go; since 1.27, it would say "cannot unmarshal number into .1".
+// unmarshalStrings decodes a JSON array or object of strings. The error for another type omits
+// the position, which would read "cannot unmarshal number into .1".
 func unmarshalStrings(text string, to any) error {
 	err := json.Unmarshal([]byte(text), to)
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {

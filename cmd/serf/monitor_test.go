@@ -53,8 +53,7 @@ func TestMonitorPrintsOneObjectALine(t *testing.T) {
 			t.Fatalf("event ended with %d: %s", status, out)
 		}
 	}
-	// Go 1.26 escapes the replacement character, and Go 1.27 does not.
-	want := `^\{"event":"user","name":"deploy","payload":"a(\\ufffd|\x{fffd})","payload_base64":"Yf8=","ltime":\d+,"coalesce":false\}$`
+	want := `^\{"event":"user","name":"deploy","payload":"a\x{fffd}","payload_base64":"Yf8=","ltime":\d+,"coalesce":false\}$`
 	monitor.awaitOutput(t, want)
 	agent.stop()
 	monitor.checkExit(t, 1)

@@ -56,7 +56,7 @@ func TestQueryJSON(t *testing.T) {
 		if err := writeJSON(&out, sink.json); err != nil {
 			t.Fatal(err)
 		}
-		// Go 1.26 escapes the replacement character, and Go 1.27 does not.
+		// The table shows the replacement character as an escape.
 		if got := strings.ReplaceAll(out.String(), "\ufffd", `\ufffd`); got != tt.want {
 			t.Errorf("got\n%s\nwant\n%s", got, tt.want)
 		}

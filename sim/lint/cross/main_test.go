@@ -11,7 +11,7 @@ import (
 func TestErrorsOfOnePlatformAreFound(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
-		"go.mod":      "module example\ngo 1.26\n",
+		"go.mod":      "module example\ngo 1.27\n",
 		"a.go":        "package a\nimport \"syscall\"\nfunc f() { syscall.Kill(1, 0) }\n",
 		"a_darwin.go": "package a\nimport \"fmt\"\nfunc h() { fmt.Printf(\"%d\", \"\") }\n",
 		"a_test.go":   "package a\nfunc g() int { return 1 << 40 }\n",
