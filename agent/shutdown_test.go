@@ -77,3 +77,19 @@ func TestShutdownSendsDelayedReplies(t *testing.T) {
 		testutil.Want(t, "responder", r.From, agents[1].Name())
 	})
 }
+
+func TestFlushPassesOnTheEventOfAShortOutage(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		agents := w.cluster(3)
+		w.pass(15 * time.Second)
+		w.isolate(1, true)
+		testutil.Require(t, agents[0].UserEvent(t.Context(), "bye", nil, false))
+		w.pass(2 * time.Second)
+		w.isolate(1, false)
+		testutil.Require(t, agents[0].Flush(t.Context()))
+		testutil.Require(t, agents[0].Shutdown())
+		w.pass(time.Minute)
+		testutil.Want(t, "runs on a peer", countLines(agents[2].log, "user-event: bye"), 1)
+		testutil.Want(t, "reports of a loss", countLines(agents[0].log, "may be lost"), 0)
+	})
+}

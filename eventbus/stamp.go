@@ -1,6 +1,7 @@
 package eventbus
 
 import (
+	"slices"
 	"time"
 
 	"serf/broadcast"
@@ -40,6 +41,36 @@ func (u *UserEvents) StampOf(e *Event) uint64 {
 		return u.lastStamp
 	}
 	return u.originOf(e).stamp
+}
+
+// stampKeys is the number of hashes after that of an event that StampKey can return.
+const stampKeys = 1 << 32
+
+// PlainKey returns the key that e shares with all equal events of its Lamport time.
+func PlainKey(e *Event) EventKey { return keyOf(e.LTime, e.Name, e.Payload) }
+
+// StampKey returns the key by which a snapshot tells e, which has this stamp or none, from equal
+// events. The snapshot also needs PlainKey, because a copy may arrive without its stamp.
+func StampKey(e *Event, stamp uint64) EventKey { return PlainKey(e).withStamp(stamp) }
+
+func (k EventKey) withStamp(stamp uint64) EventKey {
+	return k.plus(1 + broadcast.Mix(stamp)%stampKeys)
+}
+
+// isFinished reports whether the previous run may have delivered the event of m, whose PlainKey is
+// key. Equal events are told apart only if all of them have stamps.
+func (u *UserEvents) isFinished(key EventKey, m *UserMessage) bool {
+	has := func(k EventKey) bool {
+		_, found := slices.BinarySearchFunc(u.finished, k, compareKeys)
+		return found
+	}
+	at, found := slices.BinarySearchFunc(u.finished, key, compareKeys)
+	if !found {
+		return false
+	}
+	next := u.finished[min(at+1, len(u.finished)-1)]
+	hasStampKey := next != key && next.LTime == key.LTime && next.Hash-key.Hash <= stampKeys
+	return m.Stamp == 0 || !hasStampKey || has(key.withStamp(0)) || has(key.withStamp(m.Stamp))
 }
 
 // isOlder reports whether both the ages and the stamps of two events show that x was sent before y,

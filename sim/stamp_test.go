@@ -54,8 +54,12 @@ func TestAllHostsEndWithTheLastValueOfASplit(t *testing.T) {
 
 // oldCluster returns a world in which only host 0 runs, and has sent more than a whole history.
 func oldCluster(t *testing.T, hosts int) *World {
+	return oldClusterOf(t, hosts, Startup{Snapshot: true})
+}
+
+func oldClusterOf(t *testing.T, hosts int, s Startup) *World {
 	o := Options{Seed: 1, Hosts: hosts, Network: lan, Direct: true}
-	o.StartupOf = func(int) Startup { return Startup{Snapshot: true} }
+	o.StartupOf = func(int) Startup { return s }
 	w := newWorld(t, o)
 	testutil.Require(t, w.Start(0))
 	for k := range 10500 {
@@ -286,6 +290,95 @@ func TestRestartedHostRunsOnlyTheEqualEventThatItMissed(t *testing.T) {
 			testutil.Require(t, w.Start(2))
 			w.Run(time.Minute)
 			heardByAll(t, w, "equal", 2)
+		}
+	}
+}
+
+// The restarted host has run its own event, which never left it.
+func TestRestartedHostTellsAMissedEqualEventFromItsOwn(t *testing.T) {
+	o := Options{Seed: 1, Hosts: 3, Network: lan, Direct: true}
+	o.StartupOf = func(int) Startup { return Startup{Snapshot: true} }
+	w := newWorld(t, o)
+	form(t, w)
+	w.Partition(2)
+	testutil.Require(t, w.EqualEvent(0))
+	testutil.Require(t, w.EqualEvent(2))
+	w.Run(15 * time.Second)
+	w.Crash(2)
+	w.Heal()
+	testutil.Require(t, w.Start(2))
+	w.Run(time.Minute)
+	testutil.Want(t, "runs on the restarted host", w.Heard(2, "equal"), 2)
+}
+
+func TestEarlyEventDoesNotRunOnAHostThatStartedLater(t *testing.T) {
+	w := oldClusterOf(t, 3, Startup{RetryJoin: true})
+	testutil.Require(t, w.Start(2))
+	testutil.Require(t, w.Event(2, "boot", nil))
+	w.Run(3 * time.Second)
+	testutil.Require(t, w.Start(1))
+	testutil.Require(t, w.Join(1, 0))
+	w.Run(time.Second)
+	testutil.Require(t, w.Join(2, 0))
+	w.Run(time.Minute)
+	testutil.Want(t, "runs on the old and the later host", [2]int{w.Heard(0, "boot"), w.Heard(1, "boot")}, [2]int{1, 0})
+}
+
+func TestEarlyEventArrivesIfTheClusterDialsItsSender(t *testing.T) {
+	w := oldCluster(t, 2)
+	testutil.Require(t, w.Start(1))
+	testutil.Require(t, w.Event(1, "boot", nil))
+	w.Run(3 * time.Second)
+	testutil.Require(t, w.Join(0, 1))
+	w.Run(time.Minute)
+	heardByAll(t, w, "boot", 1)
+	s, _ := w.Stats(1)
+	testutil.Want(t, "lost events", s.EventLost, 0)
+}
+
+func TestStopReportsTheBootEventOfAHostWithASnapshot(t *testing.T) {
+	o := Options{Seed: 1, Hosts: 2, Network: lan, Direct: true}
+	o.StartupOf = func(int) Startup { return Startup{Snapshot: true} }
+	w := newWorld(t, o)
+	form(t, w)
+	w.Run(5 * time.Second)
+	w.Crash(1)
+	w.Partition(1)
+	testutil.Require(t, w.Start(1))
+	testutil.Require(t, w.Event(1, "boot", nil))
+	var lost uint64
+	testutil.Require(t, w.Stop(1, func(s membership.Stats) { lost = s.EventLost }))
+	w.Run(5 * time.Second)
+	testutil.Want(t, "lost events", lost, 1)
+}
+
+// Host 1 is on the side of host 0, and restarts before or after the split has healed.
+func TestHostThatRestartsInASplitEndsWithTheLastValue(t *testing.T) {
+	for _, senders := range [][2]int{{0, 2}, {2, 0}} {
+		for _, isDownAtHeal := range []bool{false, true} {
+			o := Options{Seed: 1, Hosts: 3, Network: lan, Direct: true}
+			o.StartupOf = func(int) Startup { return Startup{Snapshot: true} }
+			w := newWorld(t, o)
+			form(t, w)
+			got := deploys(w)
+			w.Partition(2)
+			for k := range 4 {
+				testutil.Require(t, w.Event(senders[0], "other", fmt.Append(nil, k)))
+			}
+			for i, value := range []string{"old", "new"} {
+				testutil.Require(t, w.Deploy(senders[i], "deploy", value))
+				w.Run(20 * time.Second)
+			}
+			w.Crash(1)
+			if isDownAtHeal {
+				w.Heal()
+				w.Run(2 * time.Minute)
+			}
+			testutil.Require(t, w.Start(1))
+			w.Run(20 * time.Second)
+			w.Heal()
+			w.Run(2 * time.Minute)
+			testutil.Want(t, fmt.Sprint("last of ", got[1]), got[1][len(got[1])-1], "new")
 		}
 	}
 }

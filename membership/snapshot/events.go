@@ -11,7 +11,7 @@ import (
 
 // eventsMax is the maximum number of keys in finishedEvents.list. When it is exceeded, the earliest
 // quarter is removed, and all events before the others count as finished. The rest covers the
-// 10,000 events that a member can fetch, with a key for each event and one for its name.
+// 10,000 events that a member can fetch, with a key for each event and one for its name or stamp.
 const eventsMax = 28 << 10
 
 // finishedEvents records which user events must not be delivered after a restart. The latest

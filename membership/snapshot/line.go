@@ -29,7 +29,7 @@ import (
 //	# state: begin                start of a full state, which replaces everything before it
 //	# state: end N                end of a full state with N members
 //	# event: N XXXXXXXX           the user event with time N and this hash is finished;
-//	                              the hash may also be that of its name (eventbus.NameKey)
+//	                              the hash may also be an eventbus.NameKey or StampKey
 //	# events-before: N            all user events before time N are finished
 //
 // In comments, names that start with a quotation mark are quoted too.

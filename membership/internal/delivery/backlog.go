@@ -27,10 +27,9 @@ type backlog struct {
 // new host would run the whole history of the cluster.
 func newBacklog(cfg *env.Settings, user *eventbus.UserEvents) backlog {
 	r := cfg.Recovered
-	wasInCluster := r != nil && (len(r.Alive) > 1 || len(r.Failed) > 0)
 	hadEvents := r != nil && (r.EventClock > 0 || r.EventsBefore > 0)
 	b := backlog{
-		resumed:   wasInCluster || hadEvents,
+		resumed:   cfg.WasInCluster() || hadEvents,
 		announced: cfg.IgnoreMissed,
 		discovers: cfg.Discovers,
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"serf/eventbus"
-	"serf/membership/internal/env"
 	"serf/membership/internal/spread"
 )
 
@@ -123,10 +122,14 @@ func (p *Pipeline) keep(key eventbus.EventKey, large bool) {
 	if large {
 		o.large++
 	}
-	if large || p.env.State() == env.Alive { // a member that is leaving gets no echo
+	if large || !p.isLeaveKnown {
 		o.events = append(o.events, unconfirmed{key, large})
 	}
 }
+
+// OnLeaveEchoed notes that a peer has the leave intent of the local member. Peers no longer gossip
+// to it, so they confirm nothing, but its gossip is known to reach them.
+func (p *Pipeline) OnLeaveEchoed() { p.isLeaveKnown = true }
 
 // OnPlainAck notes an ack without a digest. HashiCorp Serf confirms nothing, so the small events
 // count as delivered by gossip, unless their Lamport times are too low.

@@ -84,12 +84,17 @@ func TestLocalEventNamesItsPredecessorOnlyWhileThatMayBeOnItsWay(t *testing.T) {
 	}
 }
 
-func TestLeavingMemberExpectsNoSignOfItsEvents(t *testing.T) {
-	p := parttest.New(2)
-	p.Env.SetState(env.Leaving)
-	send(p, 1)
-	p.Events.CountUnheard("")
-	testutil.Want(t, "counters", p.Counted(), "")
+func TestEventOfALeaveIsReportedUnlessAPeerKnowsOfTheLeave(t *testing.T) {
+	for isKnown, want := range map[bool]string{true: "", false: "EventLost"} {
+		p := parttest.New(2)
+		p.Env.SetState(env.Leaving)
+		if isKnown {
+			p.Events.OnLeaveEchoed()
+		}
+		send(p, 1)
+		p.Events.CountUnheard("")
+		testutil.Want(t, "counters", p.Counted(), want)
+	}
 }
 
 func TestStopReportsUnsentEventsAndDeliversMemberEvents(t *testing.T) {

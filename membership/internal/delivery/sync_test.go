@@ -36,7 +36,7 @@ func TestSetBackClockReleasesAndReplacesNothing(t *testing.T) {
 	p.Events.OnMessage(p.Now, message(6, "c", false), 0)
 	p.Events.OnMessage(p.Now, message(5, "a", true), 0)
 	testutil.Want(t, "effects", p.Did(), "record event clock 0, user b, record event 5, record event 5, record event clock 5, user a, "+
-		"record event 6, record event clock 6, user c")
+		"record event 6, record event 6, record event clock 6, user c")
 }
 
 func TestEachReportHasOnlyTheNewlyMissedEvents(t *testing.T) {

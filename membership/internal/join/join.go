@@ -144,7 +144,7 @@ func (js *Joiner) dialJoins(now time.Time) {
 // operator asks for a replay. But "serf join" with a member of the own cluster, as after a
 // partition, must ignore nothing: the events were meant for this member.
 func (js *Joiner) OptionsOf(x swim.Exchange, s *swim.State) delivery.MergeOptions {
-	o := delivery.MergeOptions{Joining: s.Join && x.IsAccepted(), Replied: x.IsAccepted()}
+	o := delivery.MergeOptions{Joining: s.Join && x.IsAccepted()}
 	if i := slices.IndexFunc(js.dials, func(d joinDial) bool { return d.exchange == x }); i >= 0 && s.Join {
 		d := &js.dials[i]
 		foreign := d.ignoreOld && !js.isOwnByAlias(d.join.targets[d.target], s.Members)

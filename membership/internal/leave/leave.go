@@ -239,7 +239,8 @@ func (l *Leaver) reportLostEvents() {
 //
 // The events of such a member were meant for that cluster, and are lost if it leaves now.
 func (l *Leaver) awaitsJoin() bool {
-	return !l.env.Synced() && (l.expectsPeers || l.cfg.IgnoreMissed || l.cfg.ReplayMissed)
+	isConfigured := l.cfg.IgnoreMissed || l.cfg.ReplayMissed || l.cfg.Discovers
+	return !l.env.Synced() && (l.expectsPeers || isConfigured || l.cfg.WasInCluster())
 }
 
 // ExpectPeers notes that the member has addresses of others to join.

@@ -30,7 +30,7 @@ func TestLeaveReportsEventsThatOthersMayLack(t *testing.T) {
 
 // The agent stops when its leave has taken too long.
 func TestAbortedLeaveReportsEventsThatOthersMayLack(t *testing.T) {
-	for leaving, want := range map[bool]string{true: "EventLost", false: "EventLost"} {
+	for _, leaving := range []bool{true, false} {
 		s := newScene(2)
 		s.sendEvent()
 		s.Gossiped(spread.Events)
@@ -40,7 +40,7 @@ func TestAbortedLeaveReportsEventsThatOthersMayLack(t *testing.T) {
 			s.l.Start(s.Now, 7, false)
 		}
 		s.l.Stop()
-		testutil.Want(t, "counted", s.Counted(), want)
+		testutil.Want(t, "counted", s.Counted(), "EventLost")
 	}
 }
 

@@ -79,6 +79,7 @@ func TestEachStepOfALeaveEndsByItselfOrAfterItsTimeout(t *testing.T) {
 		{
 			name: "event is sent", members: 2,
 			during: func(s scene) {
+				s.Events.OnLeaveEchoed()
 				s.sendEvent()
 				s.gossip(nil)
 				s.run(250 * ms)

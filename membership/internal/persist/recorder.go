@@ -106,11 +106,14 @@ func (w *Recorder) RecordClock(clock lamport.Clock) {
 //
 // After a restart, peers offer their recent events again. Without the record, a deploy would run
 // twice.
-func (w *Recorder) RecordEvent(e *eventbus.Event, replaces bool, clock uint64) {
+func (w *Recorder) RecordEvent(e *eventbus.Event, stamp uint64, replaces bool, clock uint64) {
 	if !w.recording() || e.LTime < w.eventsBefore || e.LTime >= clock {
 		return
 	}
-	w.Record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: e.Key().Hash})
+	w.Record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: eventbus.PlainKey(e).Hash})
+	if !e.Coalesce { // an equal event of another sender must still run
+		w.Record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: eventbus.StampKey(e, stamp).Hash})
+	}
 	if replaces {
 		w.Record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: eventbus.NameKey(e).Hash})
 	}

@@ -44,7 +44,7 @@ func TestTimesAreRecordedOnceUnlessAClockIsSetBack(t *testing.T) {
 	record := func(ltime uint64) string {
 		p.Recorder.RecordClock(lamport.ClockAt(ltime + 1))
 		p.Recorder.RecordQuery(ltime)
-		p.Recorder.RecordEvent(&eventbus.Event{LTime: ltime}, false, 100)
+		p.Recorder.RecordEvent(&eventbus.Event{LTime: ltime, Coalesce: true}, 0, false, 100)
 		p.Recorder.RecordIgnored(ltime)
 		return p.Did()
 	}
@@ -59,7 +59,7 @@ func TestTimesAreRecordedOnceUnlessAClockIsSetBack(t *testing.T) {
 	}
 	testutil.Want(t, "set back", p.Did(), "record clock 0, record event clock 0, record query clock 0")
 	testutil.Want(t, "earlier times", record(2), "record clock 2, record query clock 2, record event 2, record event clock 2, record before 2")
-	p.Recorder.RecordEvent(&eventbus.Event{LTime: 9}, true, 3)
+	p.Recorder.RecordEvent(&eventbus.Event{LTime: 9}, 0, true, 3)
 	testutil.Want(t, "event from before", p.Did(), "")
 	p.Recorder.Restore(&snapshot.Recovered{Clock: 8}, func(uint64) bool { return false }, accept, accept)
 	testutil.Want(t, "rejected clock: counters", p.Counted(), "LTimeRefused")
@@ -91,10 +91,10 @@ func TestEachAdvanceOfTheClockGetsItsOwnDelay(t *testing.T) {
 }
 
 func TestRecordsHaveWhatTheNextRunNeeds(t *testing.T) {
-	p, m, e := recording(), &eventbus.Member{Name: "a", Addr: parttest.Addr(5), Status: eventbus.StatusAlive}, &eventbus.Event{LTime: 3, Name: "e"}
+	p, m, e := recording(), &eventbus.Member{Name: "a", Addr: parttest.Addr(5), Status: eventbus.StatusAlive}, &eventbus.Event{LTime: 3, Name: "e", Coalesce: true}
 	p.Recorder.RecordMember(&eventbus.Change{Type: eventbus.MemberJoin, Member: m}, lamport.ClockAt(1))
 	p.Recorder.RecordMember(&eventbus.Change{Type: eventbus.MemberFailed, Member: m}, lamport.ClockAt(1))
-	p.Recorder.RecordEvent(e, true, 9)
+	p.Recorder.RecordEvent(e, 0, true, 9)
 	p.Recorder.SetBack(snapshot.RecordQueryClock)
 	var got []snapshot.Record
 	for x := p.Env.Next(); x != nil; x = p.Env.Next() {

@@ -34,6 +34,15 @@ func (rp *Repairer) WithEvents(now time.Time, s *swim.State, events []byte) *swi
 	return &with
 }
 
+// EventClockOf returns the event clock in the user state b, or 0 if b is empty or malformed.
+func (rp *Repairer) EventClockOf(b []byte) uint64 {
+	s, err := rp.syncer.Decode(b)
+	if err != nil {
+		return 0
+	}
+	return s.EventLTime
+}
+
 // MergeStatuses merges the clocks and member statuses of the user state b. joining reports that the
 // peer joins this member. It returns the state for MergeEvents, or nil if b is empty or malformed.
 func (rp *Repairer) MergeStatuses(now time.Time, b []byte, joining bool) *roster.PushPull {

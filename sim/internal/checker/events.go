@@ -144,39 +144,10 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 		delete(c.first, s.Host)               // its snapshot is wrong
 	case SawEvent:
 		if s.Event.Type == eventbus.User {
-			return c.receive(c.deliveryOf(s), int64(s.At))
+			return c.receive(delivery{s.EventID(), s.Host, s.Life}, int64(s.At))
 		}
 	}
 	return nil
-}
-
-// deliveryOf returns the delivery in s.
-//
-// A snapshot counts the equal events of a Lamport time, but has no stamps. If the previous run has
-// delivered one of two, the next run delivers one more, which may have the first one's stamp. No
-// application can tell them apart, so it counts as the other event. A third delivery is an error.
-func (c *ExactlyOnceEvents) deliveryOf(s *Sight) delivery {
-	d := delivery{s.EventID(), s.Host, s.Life}
-	if s.Event.Name != EqualName || c.has(d) || !c.hasInAnyRun(d) {
-		return d
-	}
-	for _, id := range c.order {
-		other := delivery{id, d.host, d.run}
-		if twin := c.sent[id]; twin.name == EqualName && twin.ltime == s.Event.LTime && !c.hasInAnyRun(other) {
-			return other
-		}
-	}
-	return d
-}
-
-// hasInAnyRun reports whether d has happened in its run, or in one from which that run continues.
-func (c *ExactlyOnceEvents) hasInAnyRun(d delivery) bool {
-	for first := max(1, c.first[d.host].run); d.run >= first; d.run-- {
-		if c.has(d) {
-			return true
-		}
-	}
-	return false
 }
 
 // noteClock excuses the events of a host whose clock jumps because of forged times. They are then
