@@ -25,7 +25,7 @@ type (
 	// [serf/agent/internal/release.Outcome].
 	Outcome = release.Outcome
 	// Cause says why a Result or a ReleaseSummary is as it is. See
-	// [serf/agent/run/internal/wire.Cause].
+	// [serf/agent/internal/release.Cause].
 	Cause = wire.Cause
 
 	// Release is one call of "serf release". See [serf/agent/run/internal/releasecmd.Release].

@@ -123,9 +123,10 @@ func TestUndoTreatsEachServerOfABatchByItsResult(t *testing.T) {
 	s.finish("f", is(InMaintenance, detailMaintenance))
 	s.run(sec)
 	want(t, "the reports", s.reports[2:], []Report{
-		{"c", Failed, "x", true}, {"d", Skipped, "a has the turn", false}, {"e", Unknown, "y", false}, {"f", OK, "", false},
-		{"a", Failed, "undone: reverted", true}, {"e", Unknown, "y; it does not have the release", false},
-		{"f", Failed, "not undone: in maintenance", false},
+		{"c", Failed, "x", FullCause{Reverted: true}}, {"d", Skipped, "a has the turn", FullCause{}},
+		{"e", Unknown, "y", FullCause{}}, {"f", OK, "", FullCause{}},
+		{"a", Failed, "undone: reverted", FullCause{Reverted: true}}, {"e", Unknown, "y; it does not have the release", FullCause{}},
+		{"f", Failed, "not undone: in maintenance", FullCause{}},
 	})
 	want(t, "the summary", s.done, &Summary{
 		ExitStatus: ExitNotCommitted, Problem: "the install has failed on c", Servers: 6, Installed: []string{"b", "f"}, Purpose: ForLease,

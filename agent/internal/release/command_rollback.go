@@ -58,7 +58,7 @@ func (c *Command) mayPassOver(r Result) bool {
 	}
 	switch r.Outcome {
 	case Skipped:
-		return r.CannotStore
+		return r.Cause.Unwritable
 	case Failed:
 		return true
 	case Unhealthy:

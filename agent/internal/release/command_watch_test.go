@@ -62,6 +62,10 @@ func TestOnlyTheFirstServerIsAskedEachTime(t *testing.T) {
 	want(t, "the reports", d.reports, []Report{{Server: "a", Outcome: OK}, {Server: "b", Outcome: OK}, {Server: "c", Outcome: OK}})
 }
 
+func relapseOf(server string, o Outcome, detail string) Report {
+	return Report{Server: server, Outcome: o, Detail: DetailRelapse + detail, Cause: FullCause{BrokeLate: true}}
+}
+
 func TestLastLookFindsARelapse(t *testing.T) {
 	stamp := releaseOf(2).Stamp
 	for _, c := range []struct {
@@ -83,13 +87,13 @@ func TestLastLookFindsARelapse(t *testing.T) {
 			}
 			return &healthy
 		})
-		want(t, "the reports", d.reports[3:], []Report{{Server: "b", Outcome: c.want.Outcome, Detail: DetailRelapse + c.want.Detail}})
+		want(t, "the reports", d.reports[3:], []Report{relapseOf("b", c.want.Outcome, c.want.Detail)})
 		want(t, "the wait", d.now.Sub(epoch).Truncate(10*sec), c.took)
 	}
 }
 
 func TestSlowLastLookIsRepeated(t *testing.T) {
-	for dies, reports := range map[bool][]Report{true: {{Server: "a", Outcome: Unknown, Detail: DetailRelapse + detailReplaced}}, false: {}} {
+	for dies, reports := range map[bool][]Report{true: {relapseOf("a", Unknown, detailReplaced)}, false: {}} {
 		d := playDesk(t, defaultOptions(), func(q Question, since time.Duration) *Status {
 			switch {
 			case q.Server == "b" && q.PassAgeMax < 8*sec:
@@ -113,7 +117,7 @@ func TestCommitDoesNotWaitForAHungDisk(t *testing.T) {
 		return &status
 	})
 	want(t, "the reports", d.reports[3:], []Report{
-		{Server: "b", Outcome: Unknown, Detail: DetailRelapse + "it has not stored the record yet"}, {Server: "c", Outcome: Unknown, Detail: DetailRelapse + detailSuperseded},
+		relapseOf("b", Unknown, "it has not stored the record yet"), relapseOf("c", Unknown, detailSuperseded),
 	})
 }
 

@@ -126,6 +126,8 @@ func (o Outcome) Succeeded() bool { return o == OK || o == Ready }
 type Result struct {
 	Outcome Outcome
 	Detail  string
+	// Cause is that of Detail. On the wire, it is a field of the reply that carries the result.
+	Cause FullCause `codec:"-"`
 	// WasDown reports that the server did not serve before the install, or not with the wanted
 	// version.
 	WasDown bool
@@ -133,12 +135,20 @@ type Result struct {
 	Revert Outcome
 	// Unanswered reports that the server has no turn, and that other servers have not replied.
 	Unanswered bool
-	// CannotStore reports that the server cannot write its file. It is not on the wire: the driver
-	// of the command takes it from the cause of the reply.
-	CannotStore bool `codec:"-"`
 }
 
-// Parts of details that runs also produce or classify. They are on the wire.
+// memberFailed returns the result for a server that the member list shows as failed.
+func memberFailed(o Outcome) Result {
+	return Result{Outcome: o, Detail: DetailFailed, Cause: FullCause{MemberFailed: true}}
+}
+
+// unwritable returns the result for a server that cannot write its file.
+func unwritable(o Outcome, detail string) Result {
+	return Result{Outcome: o, Detail: detail, Cause: FullCause{Unwritable: true}}
+}
+
+// Parts of details that runs also produce, or from which the previous version of serf reads a
+// cause. They are on the wire.
 const (
 	DetailFailed     = "member is failed"
 	DetailLeft       = "member has left"

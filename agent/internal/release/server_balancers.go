@@ -47,9 +47,11 @@ func (p Plan) DrainQuestion(isDrained bool) *DrainQuestion {
 	return &DrainQuestion{IsDrained: isDrained, MayKeep: p.MinUp == 0}
 }
 
-// DescribeBalancer returns the detail for a load balancer that does not confirm.
-func DescribeBalancer(name, cause string) string {
-	return DetailBalancer + name + DetailUnconfirmed + cause
+// UnconfirmedBy returns the result of an install that a load balancer has prevented by its refusal.
+func UnconfirmedBy(name string, refusal Result) Result {
+	r := Result{Outcome: Skipped, Detail: DetailBalancer + name + DetailUnconfirmed + refusal.Detail, Cause: refusal.Cause}
+	r.Cause.Balancer = true
+	return r
 }
 
 // confirmation is the wait of a job for the load balancers.
@@ -152,8 +154,8 @@ func (s *Server) awaitDrain(now time.Time) {
 // askBalancers sends the open questions, or ends the job if one is refused after the deadline.
 func (s *Server) askBalancers(now, deadline time.Time) {
 	j := s.job
-	if name, cause := j.balancers.refusal(); name != "" && !now.Before(deadline) {
-		s.giveUp(now, Result{Outcome: Skipped, Detail: DescribeBalancer(name, cause)})
+	if name, refusal := j.balancers.refusal(); name != "" && !now.Before(deadline) {
+		s.giveUp(now, UnconfirmedBy(name, refusal))
 		return
 	}
 	s.effects.Ask = j.balancers.round.questions(now, Question{Drain: j.release.DrainQuestion(j.phase == draining)})
@@ -170,23 +172,24 @@ func (s *Server) noteBalancer(now time.Time, q Question, r Reply) {
 }
 
 // refusal returns the first load balancer whose last reply was a refusal, or "".
-func (c *confirmation) refusal() (name, cause string) {
+func (c *confirmation) refusal() (name string, _ Result) {
 	if c.round == nil {
-		return "", ""
+		return "", Result{}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.round.open)) {
 		if r := c.round.replies[name].Refusal; r.Outcome != "" {
-			return name, cmp.Or(r.Detail, string(r.Outcome))
+			r.Detail = cmp.Or(r.Detail, string(r.Outcome))
+			return name, r
 		}
 	}
-	return "", ""
+	return "", Result{}
 }
 
 // awaited returns the load balancer for which the job has waited long, or "".
 func (c *confirmation) awaited() string {
-	name, cause := c.refusal()
+	name, refusal := c.refusal()
 	if name == "" || c.round.replies[name].at.Sub(c.round.began) < notableWait {
 		return ""
 	}
-	return DetailBalancer + name + ": " + cause
+	return DetailBalancer + name + ": " + refusal.Detail
 }

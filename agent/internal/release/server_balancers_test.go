@@ -7,7 +7,7 @@ import (
 
 var (
 	refusedDrain = Reply{Refusal: Result{Outcome: Skipped, Detail: "cannot reload"}}
-	unconfirmed  = Result{Outcome: Skipped, Detail: "the load balancer lb2 does not confirm the drain: cannot reload"}
+	unconfirmed  = Result{Outcome: Skipped, Detail: "the load balancer lb2 does not confirm the drain: cannot reload", Cause: FullCause{Balancer: true}}
 )
 
 // newBalancedBench returns a bench with the load balancers lb1 and lb2, which confirm everything.

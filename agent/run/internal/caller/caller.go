@@ -182,19 +182,19 @@ func (c *Caller) Fail(err error) {
 	c.abort()
 }
 
-// AskServer sends a status or a commit. Without a status, the raw reply has only a cause.
+// AskServer sends a status or a commit. Without a status, the raw reply is zero.
 func (c *Caller) AskServer(ctx context.Context, q *wire.Request) (_ release.Reply, raw wire.Reply) {
 	r := c.Call(ctx, q, wire.QuestionTimeout, c.Others)
 	refused := release.Result{Outcome: release.Unsupported}
 	switch {
 	case r.Reply == nil && r.Last.Closed && !r.Last.Gone:
-		refused.Detail = wire.DetailNoReply
+		refused.Detail, refused.Cause.NoReply = wire.DetailNoReply, true
 	case r.Reply == nil:
-		refused = release.Result{Outcome: release.Unreachable, Detail: r.Last.Error}
+		refused = r.Last.AsReply(wire.Unreachable).AsResult()
 	case r.Status != nil:
 		return release.Reply{Status: r.Status}, *r.Reply
 	case r.IsRefusal():
-		refused, raw.Cause = release.Result{Outcome: r.State, Detail: r.Detail}, r.Cause
+		refused = r.AsResult()
 	default:
 		refused.Detail = "unexpected reply"
 	}

@@ -35,13 +35,13 @@ func (b *bypass) check(ctx context.Context, server string, balancers []string, i
 			continue
 		}
 		b.tasks.Go(func() {
-			cause := b.caller.AskBalancer(ctx, name, b.service, wire.DrainQuestion{DrainQuestion: b.question, Server: server})
-			if cause == "" || ctx.Err() != nil { // the end of the command says nothing about it
+			refusal := b.caller.AskBalancer(ctx, name, b.service, wire.DrainQuestion{DrainQuestion: b.question, Server: server})
+			if refusal.Outcome == "" || ctx.Err() != nil { // the end of the command says nothing about it
 				b.taken.Delete(name)
 				return
 			}
 			b.note("warning: requests may have failed, because " + subject + " has passed the load balancer " + name +
-				", which could not confirm drains: " + cause)
+				", which could not confirm drains: " + refusal.Detail)
 		})
 	}
 }

@@ -114,7 +114,7 @@ func (r Release) describeServer(ctx context.Context, c *caller.Caller, name stri
 	if answer.Status == nil {
 		return wire.ReleaseStatus{
 			Member: name, Service: r.Service, State: string(answer.Refusal.Outcome), Error: answer.Refusal.Detail,
-			NoReleases: raw.Cause.NoReleases,
+			NoReleases: answer.Refusal.Cause.NoReleases,
 		}, nil
 	}
 	var record *release.Record

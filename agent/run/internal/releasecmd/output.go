@@ -119,10 +119,10 @@ func (o *releaseOutput) report(report release.Report) {
 	o.details[report.Server] = runcmd.Result{Signer: r.Signer, ExitStatus: r.ExitStatus, Duration: r.Duration, Cause: r.Cause}
 	o.mu.Unlock()
 	r.Run, r.Member, r.Outcome, r.Detail = o.id, report.Server, report.Outcome, report.Detail
-	cause := wire.CauseOf(r.Detail).Cause
-	cause.Reverted, cause.MayGoOn, cause.Unanswered = report.Reverted, r.Cause.MayGoOn, r.Cause.Unanswered
+	cause := report.Cause.Cause
+	cause.MayGoOn, cause.Unanswered = r.Cause.MayGoOn, r.Cause.Unanswered
 	r.Cause = cause
-	r.KeyRejected = r.Outcome == wire.Denied && wire.CauseOf(r.Detail).RejectsKey
+	r.KeyRejected = r.Outcome == wire.Denied && report.Cause.RejectsKey
 	o.Finished(r)
 }
 

@@ -153,7 +153,7 @@ func TestServerInMaintenanceReportsARejectedKey(t *testing.T) {
 func TestServerThatCannotInstallSaysWhy(t *testing.T) {
 	for outcome, status := range map[string]check.Status{
 		"n0 unsupported: no check of http":                          {Name: "other", Up: true},
-		"n0 unsupported: check http: paused":                        {Name: "http", Paused: true, Reason: "paused"},
+		"n0 unsupported: check http: paused until port_http is set": {Name: "http", Paused: true, Reason: "paused until port_http is set"},
 		"n0 busy: no turn within -timeout: it is drained: serf run": {Name: "http", Up: true, Drain: "serf run"},
 	} {
 		runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {

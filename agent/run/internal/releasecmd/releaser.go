@@ -193,8 +193,8 @@ func (r *releaser) sign(servers, balancers []string) {
 		r.output.noteDetails(name, runcmd.Result{Signer: answer.Signer})
 		if answer.IsRefusal() {
 			refusals[name] = toInstallResult(answer)
-		} else if obstacle := r.reportPreflight(name, answer); obstacle != "" {
-			refusals[name] = release.Result{Outcome: release.Skipped, Detail: obstacle, Unanswered: answer.Preflight.HasNoTurn}
+		} else if obstacle := r.reportPreflight(name, answer); obstacle.Detail != "" {
+			refusals[name] = obstacle
 		}
 	}
 	r.post(func(time.Time) {
@@ -204,22 +204,22 @@ func (r *releaser) sign(servers, balancers []string) {
 }
 
 // reportPreflight reports the warnings of a dry run in the reply of a server that accepts the
-// signature. It returns why the install would certainly fail, or "".
-func (r *releaser) reportPreflight(server string, answer *wire.Reply) (obstacle string) {
+// signature. It returns why the install would certainly fail, or a result without a detail.
+func (r *releaser) reportPreflight(server string, answer *wire.Reply) release.Result {
 	isSelected := len(r.options.Canaries) == 0 || slices.Contains(r.options.Canaries, server)
 	if !r.options.DryRun || !isSelected || answer.Signer == "" {
-		return ""
+		return release.Result{}
 	}
 	p := cmp.Or(answer.Preflight, &wire.Preflight{Warnings: []string{"it has not reported its tests"}})
 	if p.IsPending {
 		p.Warnings = []string{"its tests have not ended, as with a hung disk"}
 	}
-	obstacle = p.Obstacle
-	if !r.intent.goesBack(server) {
-		obstacle = cmp.Or(obstacle, p.Balancer)
+	obstacle := release.Result{Outcome: release.Skipped, Detail: p.Obstacle, Cause: p.ObstacleCause, Unanswered: p.HasNoTurn}
+	if p.Obstacle == "" && !r.intent.goesBack(server) {
+		obstacle.Detail, obstacle.Cause = p.Balancer, p.BalancerCause
 	}
 	for _, warning := range p.Warnings {
-		if warning != obstacle {
+		if warning != obstacle.Detail {
 			r.output.note("warning: " + server + ": " + warning)
 		}
 	}
@@ -295,9 +295,9 @@ func (r *releaser) conclude(ctx context.Context, s release.Start, began time.Tim
 	hasTimedOut := lacksOutcome(last) && (hasExpired || isScriptLate)
 	switch limit := "-timeout=" + runlink.FormatDuration(r.options.Timeout); {
 	case hasTimedOut:
-		result.Detail = "no outcome within " + limit + "; the install may go on"
+		result.Detail, result.Cause = "no outcome within "+limit+"; the install may go on", wire.FullCause{}
 	case result.Outcome == release.Skipped && hasExpired:
-		result.Detail = "the script has not started within " + limit
+		result.Detail, result.Cause = "the script has not started within "+limit, refusal.Cause
 		if refusal.Detail != "" {
 			result.Detail += ": " + refusal.Detail
 		}
@@ -312,7 +312,7 @@ func (r *releaser) conclude(ctx context.Context, s release.Start, began time.Tim
 // toInstallResult returns the result in the last reply of a start. Replies are not trusted, so the
 // result can only refine a state that the steps of a run have accepted.
 func toInstallResult(last *wire.Reply) release.Result {
-	result := release.Result{Outcome: last.State, Detail: last.Detail, CannotStore: last.Cause.CannotStore}
+	result := last.AsResult()
 	if last.Install == nil {
 		return result
 	}

@@ -78,39 +78,36 @@ func (i *installer) departedBalancers() []string {
 	return i.balancers.departed
 }
 
-// askBalancer sends a question about the drain of this server.
-func (i *installer) askBalancer(name string, q *release.DrainQuestion) release.Reply {
-	cause := i.caller.AskBalancer(context.Background(), name, i.service, wire.DrainQuestion{DrainQuestion: *q, Server: i.releases.server.agent.Name()})
-	if cause == "" {
-		return release.Reply{}
-	}
-	return release.Reply{Refusal: release.Result{Outcome: release.Skipped, Detail: cause}}
+// askBalancer sends a question about the drain of this server. It returns the refusal, or the zero
+// value.
+func (i *installer) askBalancer(name string, q *release.DrainQuestion) release.Result {
+	return i.caller.AskBalancer(context.Background(), name, i.service, wire.DrainQuestion{DrainQuestion: *q, Server: i.releases.server.agent.Name()})
 }
 
 // unreadyBalancer waits for the load balancers as an install would before its turn. It returns the
-// detail for the first that cannot confirm a drain, or "".
-func (i *installer) unreadyBalancer(plan release.Plan, named []string) string {
+// result for the first that cannot confirm a drain, or the zero value.
+func (i *installer) unreadyBalancer(plan release.Plan, named []string) release.Result {
 	member, deadline := i.releases.server.agent, time.Now().Add(release.ReadinessTimeout)
 	names := i.currentBalancers(named)
-	causes := make([]string, len(names))
+	refusals := make([]release.Result, len(names))
 	// The operator may prune a load balancer during the wait.
 	counts := func(name string) bool { return slices.Contains(i.currentBalancers(named), name) }
 	var wg sync.WaitGroup
 	for n, name := range names {
 		wg.Go(func() {
 			for counts(name) {
-				causes[n] = i.askBalancer(name, plan.DrainQuestion(false)).Refusal.Detail
-				if causes[n] == "" || !time.Now().Before(deadline) || !wire.Pause(context.Background(), readinessInterval, member.Done()) {
+				refusals[n] = i.askBalancer(name, plan.DrainQuestion(false))
+				if refusals[n].Outcome == "" || !time.Now().Before(deadline) || !wire.Pause(context.Background(), readinessInterval, member.Done()) {
 					return
 				}
 			}
 		})
 	}
 	wg.Wait()
-	for n, cause := range causes {
-		if cause != "" && counts(names[n]) {
-			return release.DescribeBalancer(names[n], cause)
+	for n, refusal := range refusals {
+		if refusal.Outcome != "" && counts(names[n]) {
+			return release.UnconfirmedBy(names[n], refusal)
 		}
 	}
-	return ""
+	return release.Result{}
 }

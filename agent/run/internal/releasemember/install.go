@@ -112,18 +112,19 @@ func (in *install) Cancel() {
 func (in *install) State() *wire.Reply {
 	i := in.installer
 	i.mu.Lock()
-	hasRun, waitsFor := i.machine.Progress()
+	hasRun, waitsFor, cause := i.machine.Progress()
 	reverts, hasPassed, result := i.machine.IsReverting(), i.machine.HasPassed(), in.result
 	i.mu.Unlock()
 	state := in.describe()
 	if result != nil {
-		state.State, state.Detail, state.Install, state.FailedOutput = wire.Skipped, result.Detail, result, in.failedOutput()
+		state.State, state.Detail, state.Cause = wire.Skipped, result.Detail, result.Cause
+		state.Install, state.FailedOutput = result, in.failedOutput()
 		if result.Outcome.Started() {
 			state.State = result.Outcome
 		}
 		return state
 	}
-	state.Detail, state.Reverts, state.HasPassed = waitsFor, reverts, hasPassed
+	state.Detail, state.Cause, state.Reverts, state.HasPassed = waitsFor, cause, reverts, hasPassed
 	switch {
 	case !hasRun:
 		state.State = wire.StateDraining

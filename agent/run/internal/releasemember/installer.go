@@ -126,7 +126,7 @@ func (i *installer) observe(now time.Time) {
 		h.Maintenance, h.MayBeBusy = c.Maintenance != "", announced.IsOutage() && c.TimedOut
 		h.Check = release.Check{Up: c.Up, Down: c.IsDown(), PassedAt: c.PassedAt, FailedAt: c.FailedAt, DownAt: c.DownAt, ExitedAt: c.ExitedAt}
 		if c.Reason != "" {
-			h.Check.Problem = runmember.DescribeCheck(c)
+			h.Check.Problem, h.Check.Paused = runmember.DescribeCheck(c), c.Paused
 		}
 		if c.Drain != c.Maintenance && c.Drain != release.DrainReason && c.Drain != release.HoldReason {
 			// A run has drained the service. Its script and an install must not restart it
@@ -137,13 +137,13 @@ func (i *installer) observe(now time.Time) {
 	if i.otherCauses != nil {
 		h.OtherCause = i.otherCauses.Update(checks)
 	}
-	switch err := i.releases.checkSetup(i.service, checks); {
+	switch refused := i.releases.checkSetup(i.service, checks); {
 	case i.view.State != membership.StateAlive:
 		h.IsLeaving, h.Obstacle = true, "its agent is leaving"
 	case !i.hasHandler.Load():
 		h.Obstacle = "its handler was removed"
-	case err != nil:
-		h.Obstacle = err.Error()
+	case refused != nil:
+		h.Obstacle = refused.Detail
 	}
 	i.machine.Observe(now, h)
 }
@@ -191,7 +191,7 @@ func (i *installer) apply(e release.ServerEffects) {
 
 func (i *installer) ask(q release.Question) {
 	if q.Drain != nil {
-		answer := i.askBalancer(q.Server, q.Drain)
+		answer := release.Reply{Refusal: i.askBalancer(q.Server, q.Drain)}
 		i.step(func(now time.Time) { i.machine.Replied(now, q, answer) })
 		return
 	}
@@ -199,9 +199,9 @@ func (i *installer) ask(q release.Question) {
 	request.Have = &q.Have
 	answer, raw := i.caller.AskServer(context.Background(), request)
 	if len(raw.Record) > 0 {
-		var err error
-		if answer.Record, err = i.releases.verify(raw.Record, i.service); err != nil {
-			answer.RecordError = err.Error()
+		var refused *wire.Reply
+		if answer.Record, refused = i.releases.verify(raw.Record, i.service); refused != nil {
+			answer.RecordError = refused.Detail
 		}
 	}
 	i.step(func(now time.Time) { i.machine.Replied(now, q, answer) })
@@ -218,8 +218,8 @@ func (i *installer) verify(record *release.Record) {
 // reverify tells the machine whether the key of its record is allowed now.
 func (i *installer) reverify(record *release.Record) {
 	var problem string
-	if _, err := i.releases.verify(record.Signed, i.service); err != nil {
-		problem = err.Error()
+	if _, refused := i.releases.verify(record.Signed, i.service); refused != nil {
+		problem = refused.Detail
 	}
 	i.step(func(time.Time) { i.machine.Verified(record, problem) })
 }
@@ -248,9 +248,9 @@ func (i *installer) runScript(ctx context.Context, script release.Script, in *in
 	s := in.script
 	s.Name, s.Payload, s.ReleaseKind = i.service, []byte(script.Version), script.Kind
 	if script.Record != nil { // its key may have been removed during the drain
-		record, err := i.releases.verify(script.Record.Signed, i.service)
-		if err != nil {
-			return "cannot start: " + err.Error()
+		record, refused := i.releases.verify(script.Record.Signed, i.service)
+		if refused != nil {
+			return "cannot start: " + refused.Detail
 		}
 		s.Signer = record.Signer
 	}

@@ -57,10 +57,11 @@ func (p *preflights) get(run wire.Digest, test func() *wire.Preflight) *wire.Pre
 // preflight returns nothing certain unless the cause would also stop a real release.
 func (i *installer) preflight(plan release.Plan, balancers []string) *wire.Preflight {
 	p, releases := new(wire.Preflight), i.releases
-	balancer := make(chan string, 1)
+	balancer := make(chan release.Result, 1)
 	go func() { balancer <- i.unreadyBalancer(plan, balancers) }()
 	if err := releases.file.checkWritable(); err != nil {
 		p.Add(fmt.Sprintf("%s: %v", release.DetailUnwritable, err), true)
+		p.ObstacleCause.Unwritable = true
 	}
 	silent, areAllAsked, peers := i.askPeers()
 	if isCertain, err := releases.scripts.CheckRelease(i.service); err != nil {
@@ -79,9 +80,9 @@ func (i *installer) preflight(plan release.Plan, balancers []string) *wire.Prefl
 	if status.RecordError != "" {
 		p.Add("it could not revert: "+status.RecordError, false)
 	}
-	if detail := <-balancer; detail != "" && status.Health != release.Down && status.Health != release.Held {
-		p.Balancer = detail
-		p.Add(detail, false)
+	if r := <-balancer; r.Outcome != "" && status.Health != release.Down && status.Health != release.Held {
+		p.Balancer, p.BalancerCause = r.Detail, r.Cause
+		p.Add(r.Detail, false)
 	}
 	return p
 }

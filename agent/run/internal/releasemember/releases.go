@@ -2,8 +2,6 @@ package releasemember
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -94,19 +92,25 @@ func (r *Releases) find(service string) *installer {
 }
 
 func refuseService(service string) *wire.Reply {
-	return wire.Refusal(wire.Unsupported, "no handler for %s%.64s", wire.ReleasePrefix, service)
+	r := wire.Refusal(wire.Unsupported, "no handler for %s%.64s", wire.ReleasePrefix, service)
+	r.Cause.NoReleases = true
+	return r
+}
+
+func refuseWithoutFile() *wire.Reply {
+	return &wire.Reply{State: wire.Unsupported, Detail: detailNoReleaseFile, Cause: wire.FullCause{NoReleases: true}}
 }
 
 // answer replies to a status or a commit.
 func (i *installer) answer(q *wire.Request) *wire.Reply {
 	r := i.releases
 	if r.file.path == "" { // a reload has added the handler, but release_file needs a restart
-		return wire.Refusal(wire.Unsupported, detailNoReleaseFile)
+		return refuseWithoutFile()
 	}
 	if q.Step == wire.StepCommit {
-		record, err := r.verify(q.Record, q.Service)
-		if err != nil {
-			return wire.Refusal(wire.Denied, "%v", err)
+		record, refused := r.verify(q.Record, q.Service)
+		if refused != nil {
+			return refused
 		}
 		i.step(func(now time.Time) { i.machine.Learn(now, record) })
 	}
@@ -138,28 +142,30 @@ func (i *installer) answer(q *wire.Request) *wire.Reply {
 	return answer
 }
 
-// verify returns the record in b if a key that is allowed now has signed it. It reads a file.
-func (r *Releases) verify(b []byte, service string) (*release.Record, error) {
+// verify returns the record in b if a key that is allowed now has signed it, and otherwise a
+// denial. It reads a file.
+func (r *Releases) verify(b []byte, service string) (_ *release.Record, refused *wire.Reply) {
 	signed, err := wire.DecodeRecord(b, service)
 	if err != nil {
-		return nil, err
+		return nil, wire.Refusal(wire.Denied, "%v", err)
 	}
 	verdict := r.server.runs.Verify(&signed.Run, signed.Signature)
 	if verdict.State != wire.StatePrepared {
-		return nil, fmt.Errorf("%s%s: %s", wire.DetailRecordOf, signed.Version, verdict.Detail)
+		verdict.Detail = wire.DetailRecordOf + string(signed.Version) + ": " + verdict.Detail
+		return nil, verdict
 	}
 	return signed.ToRecord(verdict.Signer), nil
 }
 
-// checkSetup returns why a service with a handler cannot install anything, or nil.
-func (r *Releases) checkSetup(service string, checks []check.Status) error {
+// checkSetup returns a refusal if a service with a handler cannot install anything, or else nil.
+func (r *Releases) checkSetup(service string, checks []check.Status) *wire.Reply {
 	switch {
 	case r.file.path == "":
-		return errors.New(detailNoReleaseFile)
+		return refuseWithoutFile()
 	case len(checks) == 0:
-		return fmt.Errorf("no check of %s", service)
+		return wire.Refusal(wire.Unsupported, "no check of %s", service)
 	case checks[0].Paused:
-		return errors.New(runmember.DescribeCheck(checks[0]))
+		return wire.Refusal(wire.Unsupported, "%s", runmember.DescribeCheck(checks[0])).Because(wire.Cause{CheckPaused: true})
 	}
 	return nil
 }

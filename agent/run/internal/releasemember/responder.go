@@ -6,6 +6,7 @@ package releasemember
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"serf/agent"
@@ -53,8 +54,8 @@ func (s *Responder) Admit(q *wire.Request) *wire.Reply {
 	case i == nil || !i.hasHandler.Load():
 		return refuseService(service)
 	}
-	if err := i.releases.checkSetup(service, s.runs.ChecksOf(service)); err != nil {
-		return wire.Refusal(wire.Unsupported, "%v", err)
+	if refused := i.releases.checkSetup(service, s.runs.ChecksOf(service)); refused != nil {
+		return refused
 	}
 	if err := release.CheckVersion(string(q.Payload)); err != nil && q.Step != wire.StepPrepare {
 		return wire.Refusal(wire.Denied, "%v", err)
@@ -91,6 +92,7 @@ func (s *Responder) confirmDrain(service string, q *wire.DrainQuestion) *wire.Re
 	default:
 		if err := (*confirm)(file, service, q.Server, q.IsDrained, q.MayKeep); err != nil {
 			r.Drain.Cause = err.Error()
+			r.Cause.LastServer, r.Cause.OthersUnreached = errors.Is(err, wire.ErrLastServer), errors.Is(err, wire.ErrOthersUnreached)
 		}
 	}
 	return r

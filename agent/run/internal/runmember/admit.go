@@ -18,7 +18,7 @@ import (
 func (s *Server) admit(in *incoming) *wire.Reply {
 	if in.Run.Release != nil {
 		if refused := s.releases.Admit(&in.Request); refused != nil {
-			return withCause(refused)
+			return refused
 		}
 		return s.authorize(in) // a release is always signed
 	}

@@ -37,13 +37,6 @@ type Install interface {
 	Cancel()
 }
 
-// withCause returns a copy of a reply of Releases or Install with the cause of its detail.
-func withCause(r *wire.Reply) *wire.Reply {
-	classified := *r
-	classified.Cause = wire.CauseOf(r.Detail)
-	return &classified
-}
-
 // launchInstall starts an admitted install or undo. r has no slot, so no run can stop or replace
 // it. by describes the signer. The caller holds s.mu.
 func (s *Server) launchInstall(r *record, q *incoming, by string) {
@@ -67,7 +60,7 @@ func (s *Server) followInstall(r *record, in Install, logStart func()) {
 		case <-s.agent.Done():
 			return
 		}
-		state := withCause(in.State())
+		state := in.State()
 		hasEnded = !state.InProgress()
 		if state.State != wire.StateDraining && state.State != wire.Skipped {
 			logStart()

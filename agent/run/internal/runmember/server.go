@@ -120,7 +120,7 @@ func (s *Server) handle(ctx context.Context, r runlink.Request) *wire.Reply {
 	case wire.StepHealth:
 		return s.health(in)
 	case wire.StepStatus, wire.StepCommit:
-		return withCause(s.releases.Answer(&q))
+		return s.releases.Answer(&q)
 	}
 	return wire.Refusal(wire.Unsupported, "the member does not know the step of the request")
 }

@@ -171,7 +171,10 @@ func (s *ReleaseSite) Release(version string) *ReleaseTrial {
 	return c
 }
 
-func (c *ReleaseTrial) Relapsed(r runcmd.Result) { c.Results[r.Member] = r }
+func (c *ReleaseTrial) Relapsed(r runcmd.Result) {
+	c.checkCause(r)
+	c.Results[r.Member] = r
+}
 
 // Want runs the release, and checks its exit status and its outcomes as Trial.Want does.
 func (c *ReleaseTrial) Want(exitStatus int, outcomes ...string) {

@@ -107,14 +107,18 @@ func (c *Trial) Relapsed(r runcmd.Result) {
 	c.Results[r.Member] = r
 }
 
-// checkCause checks that a result has the cause that its text has for wire.CauseOf, so that the
-// advice is the same during an upgrade.
+// checkCause checks that a result has the cause that its text has in a reply of the previous
+// release, so that the advice is the same during an upgrade.
 func (c *Trial) checkCause(r runcmd.Result) {
-	want := wire.CauseOf(r.Detail).Cause
+	old, _ := wire.DecodeReply(wire.Encode(wire.Reply{State: r.Outcome, Detail: r.Detail}))
+	want := old.Cause.Cause
 	// The command of a release adds these.
 	want.Reverted, want.MayGoOn, want.Unanswered = r.Cause.Reverted, r.Cause.MayGoOn, r.Cause.Unanswered
 	if r.Cause != want {
 		c.World.T.Errorf("%s: %q has the cause %+v, want %+v", r.Member, r.Detail, r.Cause, want)
+	}
+	if r.KeyRejected != old.RejectsKey() {
+		c.World.T.Errorf("%s: %q has KeyRejected %v", r.Member, r.Detail, r.KeyRejected)
 	}
 }
 

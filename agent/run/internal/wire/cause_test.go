@@ -7,6 +7,14 @@ import (
 	"serf/sim/testutil"
 )
 
+// causeOf returns the cause of a reply that has only a detail.
+func causeOf(t *testing.T, detail string) wire.FullCause {
+	t.Helper()
+	r, err := wire.DecodeReply(wire.Encode(wire.Reply{Detail: detail}))
+	testutil.Require(t, err)
+	return r.Cause
+}
+
 // Members of the previous release send only these texts. They are typed out so that a rewording
 // fails here.
 func TestDetailsHaveTheirCauses(t *testing.T) {
@@ -23,12 +31,14 @@ func TestDetailsHaveTheirCauses(t *testing.T) {
 		"its checks passed only after a run of sh had started":         {Overtaken: true},
 		"another run has started after the command had stopped asking": {Overtaken: true},
 		"the run ended before it was back: http is down":               {Unconfirmed: true},
+		"cannot write release_file: no space left":                     {Unwritable: true},
 		"installed v2, but cannot write release_file: timeout":         {Unwritable: true},
 
 		"check http: closed, after it had passed; reverted to v1":        {BrokeLate: true},
 		"exit status 1; reverted to v1":                                  {},
 		"exit status 1; failed to revert to app:1.2: check http: closed": {FailedRevert: "app:1.2"},
 		"the undo has not succeeded: v1: exit status 1":                  {FailedUndo: "v1"},
+		"the undo has not succeeded: the agent restarted":                {AgentRestarted: true},
 
 		"the load balancer lb1 does not confirm the drain: the serf render of web.conf has exited or is frozen": {Balancer: true},
 		"the load balancer lb1 does not confirm the drain: web.conf has no other working server outside this batch": {
@@ -42,7 +52,7 @@ func TestDetailsHaveTheirCauses(t *testing.T) {
 		},
 		"no reply: HashiCorp Serf or an embedded member": {NoReply: true},
 	} {
-		testutil.WantEqual(t, detail, wire.CauseOf(detail).Cause, want)
+		testutil.WantEqual(t, detail, causeOf(t, detail).Cause, want)
 	}
 }
 
@@ -54,7 +64,7 @@ func TestDetailsThatSteerTheProtocolKeepTheirText(t *testing.T) {
 		"record of v1: key is not allowed": {RejectsKey: true},
 		"key is not allowed: its allowed_signers_file is unusable; see its log": {},
 
-		"cannot write release_file: no space left":             {CannotStore: true},
+		"app:1.2: exit status 1":                               {UndoVersion: "app:1.2"},
 		"installed v2, but cannot write release_file: timeout": {},
 
 		"its check to keep passing": {IsLasting: true},
@@ -66,7 +76,7 @@ func TestDetailsThatSteerTheProtocolKeepTheirText(t *testing.T) {
 		"its agent has no release_file": {NoReleases: true},
 		"no handler for deploy":         {},
 	} {
-		got := wire.CauseOf(detail)
+		got := causeOf(t, detail)
 		got.Cause = wire.Cause{}
 		testutil.WantEqual(t, detail, got, want)
 	}

@@ -7,10 +7,11 @@ import (
 	"serf/agent/internal/runlink"
 )
 
-// This file derives causes from texts, because agents of the previous release send only those. The
-// release after this one need not read the text of a message.
+// This file derives causes from texts, because agents of the previous release send only those. All
+// other causes are set where they arise. The release after this one can delete causeOf and
+// HasCause, and use Decode for all messages.
 
-// Details, or parts of them, that CauseOf recognizes. The command of the previous release reads
+// Details, or parts of them, that causeOf recognizes. The command of the previous release reads
 // them too, so a rewording would confuse it during an upgrade.
 const (
 	DetailNeedsSignature = "needs a signature"
@@ -38,15 +39,18 @@ const (
 	detailNoFile     = "its agent has no release_file"
 )
 
-// CauseOf classifies a detail. No other function searches one. It also serves for the details of
-// releases, because release.Result has no cause.
-func CauseOf(detail string) FullCause {
+// causeOf classifies a detail of the previous release. It is not exported, so that only a message
+// without HasCause can depend on its text.
+func causeOf(detail string) FullCause {
 	has := func(part string) bool { return strings.Contains(detail, part) }
 	begins := func(part string) bool { return strings.HasPrefix(detail, part) }
 	ends := func(part string) bool { return strings.HasSuffix(detail, part) }
 	versionAfter := func(part string) string {
 		_, rest, _ := strings.Cut(detail, part)
-		version, _, _ := strings.Cut(rest, ": ") // a version has no spaces
+		version, _, hasDetail := strings.Cut(rest, ": ") // a version has no spaces
+		if !hasDetail || release.CheckVersion(version) != nil {
+			return "" // as in "the undo has not succeeded: the agent restarted"
+		}
 		return version
 	}
 	var silentBalancer string
@@ -83,20 +87,30 @@ func CauseOf(detail string) FullCause {
 		},
 		RejectsKey:     isAboutKey && denial != DetailNoSigners,
 		IsLasting:      detail == release.WaitsForLasting,
-		CannotStore:    begins(release.DetailUnwritable),
 		NoReleases:     begins(detailNoHandler) || begins(detailNoFile),
+		UndoVersion:    versionAfter(""),
 		Overloaded:     detail == runlink.ErrOverloaded.Error(),
 		TargetLeft:     detail == release.DetailLeft,
 		TargetNotKnown: detail == DetailNotKnown,
 	}
 }
 
-// DecodeReply decodes the reply of a member. A member of the previous release sends no cause, so
-// it is derived from the detail.
+// DecodeReply decodes the reply of a member. A member of the previous release sends no causes, so
+// they are derived from the texts.
 func DecodeReply(b []byte) (Reply, error) {
 	r, err := Decode[Reply](b)
-	if !r.HasCause {
-		r.Cause = CauseOf(r.Detail)
+	if r.HasCause {
+		return r, err
+	}
+	r.Cause = causeOf(r.Detail)
+	if d := r.Drain; d != nil {
+		r.Cause.LastServer, r.Cause.OthersUnreached = strings.Contains(d.Cause, detailLastServer), strings.Contains(d.Cause, detailUnreached)
+	}
+	if p := r.Preflight; p != nil {
+		p.ObstacleCause, p.BalancerCause = causeOf(p.Obstacle), causeOf(p.Balancer)
+	}
+	if s := r.Status; s != nil {
+		s.Paused = causeOf(s.Problem).CheckPaused
 	}
 	return r, err
 }
@@ -105,7 +119,7 @@ func DecodeReply(b []byte) (Reply, error) {
 func DecodeRelayed(b []byte) (Relayed, error) {
 	r, err := Decode[Relayed](b)
 	if !r.HasCause {
-		r.Cause = CauseOf(r.Error)
+		r.Cause = causeOf(r.Error)
 	}
 	return r, err
 }

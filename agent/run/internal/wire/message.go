@@ -157,7 +157,7 @@ type Reply struct {
 	Detail  string
 	Signer  string // first field of the line that allows the key
 
-	Cause    FullCause // of Detail
+	Cause    FullCause // of Detail, or of Drain
 	HasCause bool      // set in each reply of a member; see DecodeReply
 
 	// After a prepare, in the state prepared or busy.

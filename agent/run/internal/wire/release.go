@@ -83,6 +83,12 @@ type DrainReply struct {
 	Cause string // why it does not confirm; may be empty
 }
 
+// These are the reasons of a load balancer that have a field in Cause.
+var (
+	ErrLastServer      = errors.New(detailLastServer)
+	ErrOthersUnreached = errors.New(detailUnreached)
+)
+
 // Preflight is the result of the tests that a server makes for the dry run of a release.
 type Preflight struct {
 	IsPending bool   // the command must ask again
@@ -92,6 +98,8 @@ type Preflight struct {
 	// Balancer is that of the Warnings which is an obstacle unless the server goes back, as in a
 	// rollback. Only the command knows that.
 	Balancer string
+
+	ObstacleCause, BalancerCause FullCause
 }
 
 // Add adds a problem, as the obstacle if it is the first that is certain.

@@ -13,6 +13,12 @@ import (
 // Outcome is the result of a run on one member, or its state before that. Installs have the same.
 type Outcome = release.Outcome
 
+// Runs and installs also have the same causes.
+type (
+	Cause     = release.Cause
+	FullCause = release.FullCause
+)
+
 // After the first four outcomes, the script has started or may have started.
 const (
 	OK, Failed, Unhealthy, Unknown                 = release.OK, release.Failed, release.Unhealthy, release.Unknown
@@ -56,6 +62,11 @@ func Absent(o Outcome, status string) *Reply {
 	r.Cause.MemberFailed = status == eventbus.StatusFailed.String()
 	r.Cause.MemberLeft = status == eventbus.StatusLeft.String() || status == eventbus.StatusLeaving.String()
 	return r
+}
+
+// AsResult returns the state and the detail of r, with its cause.
+func (r *Reply) AsResult() release.Result {
+	return release.Result{Outcome: r.State, Detail: r.Detail, Cause: r.Cause}
 }
 
 // IsRefusal reports whether the state is a reason for not starting a script.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/agent/journal"
+	"serf/agent/run"
 )
 
 // This file has the part of a load balancer with the tag lists_NAME in a release. Its errors end in
@@ -16,13 +17,6 @@ import (
 // drainReportAgeMax is how long a report confirms a drain. A frozen command may have brought the
 // server back since its last one.
 const drainReportAgeMax = 3 * time.Second
-
-// These are part of the cause if a drain would empty a list, or leave only servers that the load
-// balancer cannot reach. wire.CauseOf reads them on other hosts, so they must not be reworded.
-const (
-	noOtherServer  = "has no other working server"
-	noOtherReached = "cannot connect to any other server"
-)
 
 const mayOnlyRead = "may only read; run it as root on the agent's host, or give it the role operator"
 
@@ -92,10 +86,10 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 		headline, _, _ := strings.Cut(r.Problem, ": ")
 		return fmt.Errorf("%s is stale (%s); fix what serf doctor shows for that file", file, journal.QuoteUnprintable(headline))
 	case isKept:
-		return fmt.Errorf("%s %s outside this batch; lower -batch, add a server, or pass -min-up=0", file, noOtherServer)
+		return fmt.Errorf("%s %w outside this batch; lower -batch, add a server, or pass -min-up=0", file, run.ErrLastServer)
 	case !isDrained && !mayKeep && member != "" && member == l.OnlyReached:
 		// The load balancer hides a firewall by its retries, until this server is drained.
-		return fmt.Errorf("the serf render of %s %s, possibly because of a firewall; open their port to that host", file, noOtherReached)
+		return fmt.Errorf("the serf render of %s %w, possibly because of a firewall; open their port to that host", file, run.ErrOthersUnreached)
 	case !isDrained:
 		return nil
 	}

@@ -1,7 +1,10 @@
-package wire
+package release
 
-// Cause says why a Result or a ReleaseSummary is as it is, so that callers need not search its
-// text. Several fields can be set. Other hosts have chosen its texts.
+import "cmp"
+
+// Cause says why the result of a run or a release is as it is, so that callers need not search its
+// text. Several fields can be set. Other hosts have chosen its texts. It is also the public type
+// run.Cause.
 type Cause struct {
 	MemberFailed, MemberLeft bool // MemberLeft includes a member that is leaving
 	AgentRestarted           bool
@@ -44,12 +47,23 @@ type FullCause struct {
 
 	RejectsKey bool
 	IsLasting  bool // an install waits for its check to keep passing
-	// CannotStore reports that release_file is the whole reason. Unwritable also covers details
-	// that only mention it.
-	CannotStore bool
-	NoReleases  bool // the server has no handler for the service, or no release_file
+	NoReleases bool // the server has no handler for the service, or no release_file
+	// UndoVersion is the version that an undo has failed to install. Read it only after an undo.
+	UndoVersion string
 
 	// The relaying agent gives these as the reason why it has no reply.
 	TargetLeft, TargetNotKnown bool
 	Overloaded                 bool // it has not even sent the request
+}
+
+// followedBy returns the cause of a failure together with that of its revert or undo. Whether the
+// member has failed or restarted is taken from later, because it may have come back for the undo.
+func (c FullCause) followedBy(later FullCause) FullCause {
+	later.MemberLeft = later.MemberLeft || c.MemberLeft
+	later.CheckPaused = later.CheckPaused || c.CheckPaused
+	later.BrokeLate = later.BrokeLate || c.BrokeLate
+	later.Overtaken = later.Overtaken || c.Overtaken
+	later.Unwritable = later.Unwritable || c.Unwritable
+	later.FailedRevert = cmp.Or(later.FailedRevert, c.FailedRevert)
+	return later
 }
