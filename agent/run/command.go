@@ -26,7 +26,7 @@ type (
 	Outcome = release.Outcome
 	// Cause says why a Result or a ReleaseSummary is as it is. See
 	// [serf/agent/internal/release.Cause].
-	Cause = wire.Cause
+	Cause = release.Cause
 
 	// Release is one call of "serf release". See [serf/agent/run/internal/releasecmd.Release].
 	Release = releasecmd.Release

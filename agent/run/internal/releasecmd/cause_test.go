@@ -80,12 +80,20 @@ func TestCausesNeedOnlyFieldsOrOnlyTexts(t *testing.T) {
 	}
 	for name, tt := range map[string]struct {
 		// The fault begins before the release, at the end of the script of n0, or once n0 is ok.
+		// afterOK is called again for each further result.
 		before, afterScript, afterOK func(site)
 		want                         wire.Cause
 	}{
-		"paused before":               {before: pause, want: wire.Cause{CheckPaused: true}},
-		"paused in the trial":         {afterScript: pause, want: wire.Cause{CheckPaused: true}},
-		"paused later":                {afterOK: pause, want: wire.Cause{CheckPaused: true, BrokeLate: true}},
+		"paused before":       {before: pause, want: wire.Cause{CheckPaused: true}},
+		"paused in the trial": {afterScript: pause, want: wire.Cause{CheckPaused: true}},
+		"paused later": {want: wire.Cause{CheckPaused: true, BrokeLate: true, Reverted: true}, afterOK: func(s site) {
+			if s.Servers[0].Fixed == nil {
+				pause(s)
+				return
+			}
+			// The check resumes before the undo, so that only the status has shown the pause.
+			s.Change(func() { s.Servers[0].Fixed = nil })
+		}},
 		"unwritable before":           {before: loseDirectory, want: wire.Cause{Unwritable: true}},
 		"unwritable after the script": {afterScript: loseDirectory, want: wire.Cause{Unwritable: true}},
 		"failed revert":               {afterScript: breakAll, want: wire.Cause{FailedRevert: "v1"}},

@@ -52,7 +52,7 @@ type Summary struct {
 	// Lacking are the servers that cause the exit status 3.
 	Lacking []string
 	// Cause can have Superseded, and Interrupted if that is the Problem.
-	Cause wire.Cause
+	Cause release.Cause
 	// IsLeased reports that servers give up the version by themselves unless it is committed.
 	// IsRollback reports that they do not, because it was first wanted before the wanted version.
 	IsLeased, IsRollback bool

@@ -153,5 +153,5 @@ type Result struct {
 	Signer string
 	// KeyRejected reports that the member has denied the run because it allows none of the keys.
 	KeyRejected bool
-	Cause       wire.Cause
+	Cause       release.Cause
 }
