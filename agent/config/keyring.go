@@ -44,7 +44,8 @@ func (c Config) LoadKeys(key []byte) (keys [][]byte, create bool, err error) {
 	if key == nil || slices.ContainsFunc(ring.Keys(), isKey) {
 		return ring.Keys(), false, nil
 	}
-	remedy := fmt.Sprintf("to use the configured key, delete %s; otherwise restore the key of the cluster", c.KeyringFile)
+	remedy := fmt.Sprintf("to use the configured key, delete %s once serf keys -rotate has given it to the other members; "+
+		"otherwise restore the key of the cluster", c.KeyringFile)
 	switch record := keystore.Recall(c.KeyringFile, key); {
 	case record == keystore.New:
 		return nil, false, withHints(errors.New("the configured encryption key is new, and is not in the keyring file"), remedy)

@@ -136,12 +136,13 @@ func protectionsIn(path, remedy string) (found []skippedProtection) {
 	return found
 }
 
+const passRemedy = "pass that file with -config-file, and check for an unset variable or a stray argument before that flag"
+
 // protectionsAt is protectionsIn for a file or directory that Load was not given.
 func protectionsAt(path string) (found []skippedProtection) {
 	paths, _ := filesOf(path) // a stray argument need not be a path
 	for _, path := range paths {
-		found = append(found, protectionsIn(path, "pass that file with -config-file, and check for an unset variable "+
-			"or a stray argument before that flag")...)
+		found = append(found, protectionsIn(path, passRemedy)...)
 	}
 	return found
 }
