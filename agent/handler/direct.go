@@ -149,7 +149,7 @@ func (s *slot) begin() *job {
 	if s.h.closed {
 		return nil
 	}
-	j := &job{queue: s.queue, begun: time.Now(), forRun: true}
+	j := &job{queue: s.queue, begun: time.Now(), forRun: s.queue.handler.value == ""}
 	s.queue.begun = append(s.queue.begun, j)
 	s.h.runs.Add(1)
 	return j
@@ -184,6 +184,8 @@ func (d direct) newRequest(handler Handler, s runlink.Script, o *Options) (kind 
 	switch {
 	case handler.service != "":
 		kind = releaseKind
+	case handler.value != "":
+		return valueKind, d.h.newValueRequest(script, s, o)
 	case s.Signer != "":
 		kind = signedKind
 	default:

@@ -40,15 +40,15 @@ func parseRelease(filters, script string) (Handler, error) {
 	return Handler{Script: script, entries: []entry{{text: filters, signed: true}}, service: service}, nil
 }
 
-// checkReleaseServices returns an error for each further handler of one service.
-func checkReleaseServices(handlers []Handler) error {
+// checkSoleHandlers returns an error for each further handler of one service or value.
+func checkSoleHandlers(handlers []Handler) error {
 	var errs []error
 	seen := make(map[string]bool)
 	for _, h := range handlers {
-		if h.service != "" && seen[h.service] {
+		if (h.service != "" || h.value != "") && seen[h.filters()] {
 			errs = append(errs, fmt.Errorf("%s has more than one handler", h.filters()))
 		}
-		seen[h.service] = true
+		seen[h.filters()] = true
 	}
 	return errors.Join(errs...)
 }

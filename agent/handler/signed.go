@@ -66,8 +66,8 @@ func checkSignedNames(handlers []Handler) error {
 	uses := make(map[string]int)
 	var signed []string
 	for _, h := range handlers {
-		if h.service != "" {
-			continue // names a service, not an action
+		if h.service != "" || h.value != "" {
+			continue // names a service or a value, not an action
 		}
 		for _, e := range h.entries {
 			_, name, _ := strings.Cut(e.text, ":")

@@ -14,18 +14,19 @@ type Handler struct {
 	Script  string
 	entries []entry // at least one
 	service string  // of the filter release:SERVICE; otherwise empty
+	value   string  // of the filter value:NAME; otherwise empty
 }
 
 // entry is one filter of a handler.
 type entry struct {
 	text   string // as configured; "*" if empty
 	filter eventbus.Filter
-	signed bool // run:NAME or release:SERVICE, which match no event
+	signed bool // run:NAME, release:SERVICE or value:NAME, which match no event
 }
 
 // errHint follows the errors of ParseAll.
 var errHint = errors.New("hint: filters are member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, " +
-	"query, query:NAME, run:NAME, release:SERVICE and *, separated by commas without blanks; a script that holds '=' and is for all events is written " +
+	"query, query:NAME, run:NAME, release:SERVICE, value:NAME and *, separated by commas without blanks; a script that holds '=' and is for all events is written " +
 	"'*=SCRIPT'")
 
 // ParseAll parses all texts. The error has a line for each fault. With an error, no handlers are
@@ -41,7 +42,7 @@ func ParseAll(texts []string) ([]Handler, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, errors.Join(err, errHint)
 	}
-	if err := errors.Join(checkSignedNames(handlers), checkReleaseServices(handlers)); err != nil {
+	if err := errors.Join(checkSignedNames(handlers), checkSoleHandlers(handlers)); err != nil {
 		return nil, err
 	}
 	return handlers, nil
@@ -61,6 +62,9 @@ func parse(text string) (Handler, error) {
 	filters, script, found := strings.Cut(text, "=")
 	if found && !isScript(filters) && slices.ContainsFunc(strings.Split(filters, ","), isReleaseFilter) {
 		return parseRelease(filters, script)
+	}
+	if found && !isScript(filters) && slices.ContainsFunc(strings.Split(filters, ","), isValueFilter) {
+		return parseValue(filters, script)
 	}
 	if found && firstSigned(filters) != "" {
 		return parseSigned(filters, script)

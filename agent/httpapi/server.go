@@ -58,6 +58,8 @@ type Config struct {
 	Version string
 	// Doctor finds the causes of trouble.
 	Doctor rpc.Doctor
+	// Values has the values that all members share; nil means that they are not supported.
+	Values rpc.Values
 	// Verdict is doctor.Doctor.Verdict. If it is nil, only the member list is judged.
 	Verdict func() verdict.Verdict
 	// Ready returns nil if the agent has joined its cluster, or has none to join, and otherwise the

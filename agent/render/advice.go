@@ -17,8 +17,8 @@ import (
 // for consul-template.
 
 const (
-	useTag     = `use .Tag "KEY" "DEFAULT" or .Number "KEY" DEFAULT`
-	useNoStore = `serf has no key/value store; for a value of a server, ` + useTag + `, and for one of this host, env "NAME"`
+	useTag   = `use .Tag "KEY" "DEFAULT" or .Number "KEY" DEFAULT`
+	useValue = `for a value of the cluster, use value "NAME" "DEFAULT"; for one of a server, ` + useTag + `, and for one of this host, env "NAME"`
 )
 
 // substitutes has the advice for the functions and fields of consul-template and confd.
@@ -26,7 +26,7 @@ var substitutes = []struct{ names, advice string }{
 	{"nodes node", "use members"},
 	{"nomadService connect", `use service "NAME"`},
 	{"nomadServices", "use services"},
-	{"key keyOrDefault keyExists ls safeLs tree safeTree get gets getv getvs lsdir exists nomadVar", useNoStore},
+	{"key keyOrDefault keyExists ls safeLs tree safeTree get gets getv getvs lsdir exists nomadVar", useValue},
 	{"secret secrets pkiCert", `serf has no store for secrets; use env "NAME", or keep them in another file`},
 	{"mustEnv envOrDefault getenv", `use env "NAME", or (or (env "NAME") "DEFAULT")`},
 	{"byTag byMeta .Tags .ServiceTags .Meta .ServiceMeta .NodeMeta", "tags are pairs of key and value; " + useTag},
@@ -62,7 +62,7 @@ func explainSyntax(err error, text string) error {
 	if match := undefinedFunction().FindStringSubmatch(err.Error()); match != nil {
 		// Functions such as contains and regexMatch usually search the tags of Consul.
 		advice := cmp.Or(substituteFor(match[1]), substituteFor(tagsField().FindString(text)))
-		return fmt.Errorf("%w: want service, services, members, env, replaceAll or a function of Go's text/template%s", err, advice)
+		return fmt.Errorf("%w: want service, services, members, value, env, replaceAll or a function of Go's text/template%s", err, advice)
 	}
 	if strings.ContainsRune(text, noBreakSpace) {
 		return fmt.Errorf("%w; %s", err, hasNoBreakSpaces)

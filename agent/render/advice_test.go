@@ -103,9 +103,9 @@ func TestErrorsSayWhatToWriteInstead(t *testing.T) {
 		`{{service "v2.http"}}`:              `write service "http", and add -tag=KEY=v2`,
 		`{{nodes}}`:                          "instead of nodes: use members",
 		`{{key "x"}}`:                        `use .Tag "KEY" "DEFAULT" or .Number`,
-		`{{gets "/x/*"}}`:                    "no key/value store",
+		`{{gets "/x/*"}}`:                    `use value "NAME"`,
 		`{{nomadService "http"}}`:            `use service "NAME"`,
-		`{{toJSON 1}}`:                       "want service, services, members, env, replaceAll or",
+		`{{toJSON 1}}`:                       "want service, services, members, value, env, replaceAll or",
 
 		`{{range service "http"}}{{.ServiceMeta.x}}{{end}}`:                         "use .Tag",
 		`{{range service "http"}}{{if .Tags | contains "a"}}x{{end}}{{end}}`:        "instead of .Tags: tags are pairs",

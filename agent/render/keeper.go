@@ -24,6 +24,7 @@ type keeper struct {
 	output    output
 	verdicts  verdicts
 	drains    drains
+	values    valuesSource
 	statePath string
 
 	readings chan reading
@@ -86,6 +87,7 @@ func (k *keeper) run(ctx context.Context, s *source) error {
 	k.checker.group.Wait()
 	k.executor.group.Wait()
 	k.trial.group.Wait()
+	k.values.group.Wait()
 	if k.reading.isRefused {
 		return k.reading.err
 	}
@@ -122,6 +124,8 @@ func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 			k.recordSample(result)
 		case k.reading = <-k.readings:
 			k.isOutdated = true
+		case r := <-k.values.readings:
+			k.acceptValues(r)
 		case e := <-k.executor.results:
 			k.executor.accept(e)
 			if e.layout == k.layout {
@@ -198,6 +202,7 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 	default:
 	}
 	k.expireReading(now)
+	k.followValues(ctx)
 	if k.isOutdated {
 		k.reportAgent()
 		unmatched := k.unmatched
@@ -215,7 +220,7 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 	}
 	k.checker.startSamples(ctx, now, k.samplers)
 	// Stored servers may have stopped long ago, so the first page waits for their checks.
-	isChecking := !k.hasStarted && !k.checker.isSettled()
+	isChecking := !k.hasStarted && (!k.checker.isSettled() || k.awaitsValues())
 	if !isChecking {
 		k.executor.follow(ctx, k.layout, k.input)
 	}
@@ -330,7 +335,7 @@ func (k *keeper) reportVerdicts() {
 func (k *keeper) condition() condition {
 	c := condition{
 		at: cmp.Or(k.executor.began, time.Now()), status: "preparing " + k.options.Out,
-		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload", "agent"), lists: k.listReports(),
+		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload", "agent", "values"), lists: k.listReports(),
 		isRejected: k.log.first("text") == "" && k.log.first("file", "reload") != "",
 	}
 	if p := k.output.current; p != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"io/fs"
+	"maps"
 	"time"
 
 	"serf/agent/file"
@@ -86,7 +87,7 @@ func (o *output) isDue(now time.Time, p *page) bool {
 		// Another program may have changed or removed the file.
 		return now.Sub(o.comparedAt) >= o.timing.addition
 	}
-	return age >= o.timing.addition || p.removes(o.current) || p.relieves(o.current)
+	return age >= o.timing.addition || p.removes(o.current) || p.relieves(o.current) || !maps.Equal(p.values, o.current.values)
 }
 
 func (o *output) contains(text []byte) bool {

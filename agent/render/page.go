@@ -42,6 +42,7 @@ type list struct {
 	isInFile bool                // the command has written servers of this list to the file
 	// mayBeInFile reports that the file exists, and that the state does not say which lists it has.
 	mayBeInFile bool
+	values      map[string]string // only for valuesKey; nil until they are known
 }
 
 func (l list) equal(other list) bool {
@@ -49,7 +50,7 @@ func (l list) equal(other list) bool {
 		return a.Name == b.Name && a.Addr == b.Addr && maps.Equal(a.Tags, b.Tags)
 	}
 	return l.isReady == other.isReady && l.isKept == other.isKept && l.isInFile == other.isInFile &&
-		l.mayBeInFile == other.mayBeInFile &&
+		l.mayBeInFile == other.mayBeInFile && (l.values == nil) == (other.values == nil) && maps.Equal(l.values, other.values) &&
 		slices.EqualFunc(l.servers, other.servers, isSame) && slices.EqualFunc(l.awaited, other.awaited, isSame)
 }
 
@@ -89,6 +90,9 @@ type page struct {
 	unserved map[string]bool                // the services that it got without a first server
 	unset    map[string]bool                // the environment variables that it has found unset
 	badTags  map[badTag]bool
+	// values has the texts that it has asked for by name, and badValues those that it has replaced
+	// by their defaults.
+	values, badValues map[string]string
 	// idle has the servers whose weight of 0 it has read, and spared those of an earlier execution.
 	idle, spared map[serverKey]bool
 
@@ -101,11 +105,12 @@ func newPage(ctx context.Context, input lists) *page {
 		given: map[string][]serverlist.Server{}, used: map[string][]server{},
 		kept: map[string]bool{}, omitted: map[string]bool{}, unserved: map[string]bool{},
 		unset: map[string]bool{}, badTags: map[badTag]bool{}, idle: map[serverKey]bool{},
+		values: map[string]string{}, badValues: map[string]string{},
 	}
 }
 
 func (p *page) functions() template.FuncMap {
-	functions := template.FuncMap{"service": p.service, "services": p.services, "members": p.members, "env": p.env}
+	functions := template.FuncMap{"service": p.service, "services": p.services, "members": p.members, "env": p.env, "value": p.value}
 	maps.Copy(functions, p.guard.stringFunctions())
 	return functions
 }
@@ -212,8 +217,8 @@ func (p *page) services() (services []service, _ error) {
 	var err error = errNoView
 	for _, name := range slices.Sorted(maps.Keys(p.input)) {
 		switch l := p.input[name]; {
-		case name == membersKey:
-			// This is the list of members, and not a service.
+		case name == membersKey || name == valuesKey:
+			// These are not services.
 		case l.isReady && len(l.servers) > 0:
 			services = append(services, service{name})
 		case !l.isInFile && !l.mayBeInFile:

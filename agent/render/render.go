@@ -76,6 +76,13 @@ func run(ctx context.Context, o Options, t timing) error {
 	for i := range first.view.Members {
 		first.view.Members[i].Suspect = false
 	}
+	if r.layout.usesValues() {
+		values := readValues(ctx, s.client)
+		if values.err != nil {
+			return values.err
+		}
+		r.state.Values = values.texts
+	}
 	d := r.decide(time.Now(), first.view, r.layout.usesMembers())
 	for _, c := range d.changes {
 		r.log.change(c.key, c.Change, phraseOfRule(c.Listed))
@@ -188,6 +195,9 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 	} else {
 		r.state.Hosts = serverlist.Hosts{}
 	}
+	if r.state.Values != nil {
+		d.input[valuesKey] = list{values: r.state.Values}
+	}
 	d.input.markInFile(r.state.InFile)
 	r.loose = reportLooseFilters(r.loose, v, r.log)
 	if v.Trusted { // any other view may lack the members that match
@@ -222,7 +232,7 @@ func (r *renderer) reportUnchecked(v serverlist.View) {
 // accept takes the result of an execution.
 func (r *renderer) accept(p *page, err error) {
 	r.page, r.err = p, err
-	if _, isUnknown := errors.AsType[unknownList](err); isUnknown && err != errNoView {
+	if _, isUnknown := errors.AsType[unknownList](err); isUnknown && err != errNoView && err != errNoValues {
 		r.err = fmt.Errorf("%w%s", err, filterNote(r.state.Tags, r.unmatched))
 	}
 	if err != nil {
@@ -242,6 +252,7 @@ func (r *renderer) accept(p *page, err error) {
 			r.log.printf(levelWarn, "the environment variable %q is not set, so env gives an empty text", name)
 		}
 	}
+	r.reportBadValues(p)
 	r.badTags, r.unset = p.badTags, p.unset
 	for name := range r.checks {
 		var lost, missing error

@@ -32,6 +32,8 @@ type state struct {
 	// Rights are those of the file, unless all users can read it. An operator may delete the file
 	// and restart the command, and expects the file to be private again.
 	Rights *file.Rights `json:",omitempty"`
+	// Values are the texts of the shared values. They are nil unless a template uses them.
+	Values map[string]string `json:",omitzero"`
 }
 
 func newState(c checks, tags map[string]string) *state {
@@ -60,7 +62,7 @@ func (s *state) decode(content []byte) error {
 	if err := json.Unmarshal(content, &stored); err != nil {
 		return err
 	}
-	s.Rights = stored.Rights // they do not depend on the servers
+	s.Rights, s.Values = stored.Rights, stored.Values // they do not depend on the servers
 	isValid := stored.Hosts.Valid()
 	for _, l := range stored.Services {
 		isValid = isValid && l != nil && l.Valid()

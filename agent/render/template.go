@@ -94,7 +94,7 @@ func parseLayout(ctx context.Context, path, text string, c checks, timeout time.
 	if err != nil {
 		return nil, err
 	}
-	if len(trial.used) == 0 && len(bytes.TrimSpace(trial.text)) == 0 {
+	if len(trial.used) == 0 && !l.usesValues() && len(bytes.TrimSpace(trial.text)) == 0 {
 		return nil, fmt.Errorf("the template %q produces no text", path)
 	}
 	l.warnings = l.risks(c)
@@ -114,7 +114,7 @@ func (s *survey) risks(c checks) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf(unusedElse, s.computedBranches[name], "a service", "service "+name+` "optional"`))
 	}
 	const delimiters = "; actions must be between {{ and }}"
-	isPlain := !s.functions["service"] && !s.functions["services"] && !s.functions["members"]
+	isPlain := !s.functions["service"] && !s.functions["services"] && !s.functions["members"] && !s.functions["value"]
 	for _, name := range slices.Sorted(maps.Keys(c)) {
 		switch unused := fmt.Sprintf("the template does not use the service %q of -check", name); {
 		case isPlain:
@@ -138,7 +138,7 @@ func sampleLists(c checks, servers byte) lists {
 		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i + 1}), 80)
 		sample.servers = append(sample.servers, serverlist.Server{Name: fmt.Sprintf("member-%02d.example.com", i), Addr: addr})
 	}
-	all := lists{membersKey: sample}
+	all := lists{membersKey: sample, valuesKey: {values: map[string]string{}}}
 	for service := range c {
 		all[service] = sample
 	}

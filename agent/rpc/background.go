@@ -25,9 +25,10 @@ const (
 type kind string
 
 const (
-	kindJoin  kind = "join"
-	kindLeave kind = "force-leave"
-	kindKeys  kind = "keys"
+	kindJoin   kind = "join"
+	kindLeave  kind = "force-leave"
+	kindKeys   kind = "keys"
+	kindValues kind = "values"
 )
 
 // backgroundRequests are the requests of one connection that wait for other members. Each has its

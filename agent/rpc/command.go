@@ -81,6 +81,8 @@ var commands = map[string]command{
 	"failures":         {op: control.ReadMembers, handler: withoutBody((*conn).runFailures)},
 	"relay-run":        {op: control.RelayRun, handler: withBody((*conn).runRelay), isConfigured: relaysRuns},
 	"report-render":    {op: control.ReadMembers, handler: withBody((*conn).runReportRender), isConfigured: takesReports},
+	"values":           {op: control.ReadEvents, kind: kindValues, handler: withBody((*conn).runValues), empty: noValues, isConfigured: hasValues},
+	"set-value":        {op: control.SendEvent, kind: kindValues, handler: withBody((*conn).runSetValue), empty: ValueResult{}, isConfigured: hasValues},
 	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinate), empty: coordinateReply{}},
 }
 

@@ -77,8 +77,8 @@ func TestTokensHaveRoles(t *testing.T) {
 func TestEveryCommandRequiresItsRole(t *testing.T) {
 	want := map[auth.Role][]string{
 		auth.None:  {"auth", "handshake", "stop"},
-		auth.Read:  {"failures", "get-coordinate", "members", "members-filtered", "members-strict", "recent-events", "report-render", "stats", "stream"},
-		auth.Event: {"event", "query", "relay-run", "respond"},
+		auth.Read:  {"failures", "get-coordinate", "members", "members-filtered", "members-strict", "recent-events", "report-render", "stats", "stream", "values"},
+		auth.Event: {"event", "query", "relay-run", "respond", "set-value"},
 		auth.Operator: {
 			"doctor", "force-leave", "install-key", "join", "leave", "list-keys", "monitor", "remove-key", "tags", "use-key",
 		},
@@ -93,6 +93,7 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 	}
 	for role := auth.Read; role <= auth.Operator; role++ {
 		_, addr := startServer(t, &fakeBackend{}, ServerConfig{Tokens: tokenWithRole(t, role-1), Doctor: new(doctor.Doctor),
+			Values:           struct{ Values }{},
 			RelayRun:         func(context.Context, string, []byte) []byte { return nil },
 			TakeRenderReport: func(context.Context, RenderClient, RenderReport) error { return nil }})
 		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken, Timeout: hangTimeout})

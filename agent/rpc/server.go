@@ -59,6 +59,8 @@ type ServerConfig struct {
 	// its file is current; nil means that it is not supported. All calls of one client have the same
 	// context, which ends with its connection. It is called concurrently.
 	TakeRenderReport func(connection context.Context, from RenderClient, r RenderReport) error
+	// Values executes the commands values and set-value; nil means that they are not supported.
+	Values Values
 	// OnGarbage, if set, is called after each request of more than 128 KiB, like
 	// [agent.Config.OnGarbage].
 	OnGarbage func(bytes int)

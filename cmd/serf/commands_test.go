@@ -48,6 +48,7 @@ var successes = []string{
 	"run -dry-run -node=n1 -name=n1 -status=alive -tag port_ok=1 -identity=DIR -wait-healthy=1m -format=json ok",
 	"run -service=ok -expect=1 -drain=1ms -wait-healthy=1m -healthy-for=0 -follow ok", "run -all -stop ok",
 	"tags -set a=b -delete c", "tags -list", "tags -format=json -list",
+	"values -set a=b", "values", "values -get a -format=json", "values -delete a",
 	"version", "version -format=json",
 	"watch -interval=1h -tag role=web",
 }
@@ -105,6 +106,9 @@ func TestCommandsFailIfOutputCannotBeWritten(t *testing.T) {
 		if strings.HasPrefix(line, "run ") && !strings.Contains(line, "-dry-run") {
 			wantStatus = exitStarted
 		}
+		if strings.HasPrefix(line, "values -set") || strings.HasPrefix(line, "values -delete") {
+			wantStatus = exitUnconfirmed // the value has changed
+		}
 		status := run(line, fullDisk{}, &errs)
 		// The error may cancel the drain before the script starts.
 		if strings.Contains(line, "-drain") && status == exitFailure {
@@ -124,7 +128,7 @@ func commandRunner(t *testing.T) func(line string, stdout, stderr io.Writer) int
 		t.Fatal(err)
 	}
 	testutil.Require(t, os.WriteFile(keyFile+"-hosts", []byte("#!/bin/sh\necho n1\n"), 0o700))
-	a := startAgent(program{}, "n1", "-encrypt-file="+keyFile, "-keyring-file="+keyFile+"ring.json",
+	a := startAgent(program{}, "n1", "-encrypt-file="+keyFile, "-keyring-file="+keyFile+"ring.json", "-snapshot="+keyFile+"-snapshot",
 		"-event-handler=query:ok=true", "-tag=port_ok=1", "-check=ok=exec:true", slowChecks)
 	t.Cleanup(func() {
 		a.stop()

@@ -76,7 +76,8 @@ func TestEachCommandNamesARepeatedFlag(t *testing.T) {
 			case *cli.DurationFlag:
 				first, second = "1s", "2s"
 			}
-			isRejected := startsScripts(command.Name) && slices.Contains([]string{"name", "service", "status"}, name)
+			isRejected := startsScripts(command.Name) && slices.Contains([]string{"name", "service", "status"}, name) ||
+				command.Name == "values" && slices.Contains([]string{"set", "delete", "get"}, name)
 			hasOwnWarnings := command.Name == "agent" || command.Name == "render"
 			if hasOwnWarnings || repeatable(f) || isRejected {
 				continue

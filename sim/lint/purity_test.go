@@ -16,7 +16,7 @@ import (
 // to files, sockets, logs or other goroutines, and need no random seed.
 var pureImports = strings.Fields(`bytes cmp container/heap crypto/aes crypto/cipher crypto/hkdf crypto/sha256 crypto/sha512 crypto/subtle
 	encoding/base64 encoding/binary errors fmt golang.org/x/crypto/chacha20poly1305 hash/crc32 io iter maps math math/bits
-	math/rand/v2 net/netip regexp regexp/syntax slices sort strconv strings time weak`)
+	math/rand/v2 net/netip regexp regexp/syntax slices sort strconv strings time unicode unicode/utf8 weak`)
 
 // impureFuncs matches the functions of these packages that a pure package must not call, and says
 // why.
@@ -189,6 +189,8 @@ var timesOfDay = []string{
 	// A clock that is set ahead can only cause a needless call of OnMissed.
 	"agent/publish.go: l.last.Round",
 	"membership/internal/parttest/parttest.go: time.Date", // the start of tests
+	// Stamps order values. A write exceeds all stamps that its member knows, whatever the clock says.
+	"agent/internal/valuetable/table.go: now.UnixMilli",
 	// Stamps order releases. The stamps of the servers correct a clock that is behind.
 	"agent/internal/release/command_survey.go: now.UnixMilli",
 	"agent/internal/release/release.go: now.Add(aheadMax).UnixMilli",

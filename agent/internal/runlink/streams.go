@@ -53,6 +53,8 @@ type Config struct {
 type Streams struct {
 	ctx      context.Context
 	cfg      Config
+	query    string                                                // replaces the name of a run's query, unless it is empty
+	command  string                                                // for messages
 	reply    atomic.Pointer[func(context.Context, Request) []byte] // nil: no runs
 	dials    chan struct{}                                         // a token per stream
 	urgent   chan struct{}                                         // dials of urgent requests
@@ -63,7 +65,7 @@ type Streams struct {
 
 // NewStreams returns Streams that end with ctx.
 func NewStreams(ctx context.Context, cfg Config) *Streams {
-	r := &Streams{ctx: ctx, cfg: cfg, dials: make(chan struct{}, dialsMax), urgent: make(chan struct{}, urgentDialsMax)}
+	r := &Streams{ctx: ctx, cfg: cfg, command: "serf run", dials: make(chan struct{}, dialsMax), urgent: make(chan struct{}, urgentDialsMax)}
 	r.silent.dials = make(chan struct{}, silentDialsMax)
 	r.silent.since = make(map[netip.AddrPort]time.Time)
 	return r
@@ -113,8 +115,8 @@ func takeToken(ctx context.Context, tokens chan<- struct{}) bool {
 // reject counts and logs a request for which there is no stream.
 func (r *Streams) reject(direction string, limit int) {
 	r.rejected.Add(1)
-	r.cfg.Log.PrintfLimited("run streams "+direction, journal.Warn, "agent",
-		"Too many %s requests of serf run, rejecting one (limit: %d)", direction, limit)
+	r.cfg.Log.PrintfLimited(r.command+" streams "+direction, journal.Warn, "agent",
+		"Too many %s requests of %s, rejecting one (limit: %d)", direction, r.command, limit)
 }
 
 // Serve makes reply answer all further requests. It is called concurrently, outside the event loop.
@@ -136,6 +138,9 @@ func (r *Streams) Exchange(ctx context.Context, to netip.AddrPort, body []byte) 
 		return nil, err
 	}
 	m.Payload = body
+	if r.query != "" {
+		m.Name = []byte(r.query)
+	}
 	if MayDrain(ctx) {
 		m.Flags |= flagMayDrain
 	}
@@ -198,6 +203,9 @@ func (r *Streams) Respond(in *link.Request) bool {
 	}
 	payload, err := swim.DecodeUserStream(in.Message)
 	m, isRun := eventbus.DecodeRunQuery(payload)
+	if r.query != "" {
+		isRun = string(m.Name) == r.query
+	}
 	if err != nil || !isRun {
 		return false
 	}
@@ -207,7 +215,7 @@ func (r *Streams) Respond(in *link.Request) bool {
 	if open > acceptsMax/2 {
 		hold = 0
 	}
-	response := swim.AppendErrorMessage(nil, "too many requests of serf run")
+	response := swim.AppendErrorMessage(nil, "too many requests of "+r.command)
 	if open <= acceptsMax {
 		body := (*reply)(r.ctx, runRequest(&m, in.Peer, hold))
 		response = swim.AppendAck(nil, &swim.Ack{Payload: body})

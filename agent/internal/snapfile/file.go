@@ -34,6 +34,8 @@ type File struct {
 	self            Self
 	disk            disk
 	compactBytesMin int64
+	formerName      string // see Origin
+	isClone         bool
 
 	mu      sync.Mutex
 	state   *snapshot.State
@@ -53,6 +55,10 @@ type File struct {
 
 	writer
 }
+
+// Origin returns the former name of a member that Open has found to be renamed, and whether Open
+// has ignored the file of another member.
+func (f *File) Origin() (formerName string, isClone bool) { return f.formerName, f.isClone }
 
 // Trouble returns when another process was last found to have changed the file, and the error of
 // the last write.

@@ -143,6 +143,10 @@ var exchanges = []exchange{
 	{"GET /v1/events", "/v1/events", nil, `"event":"member-join"`},
 	{"GET /v1/stream", "/v1/stream", nil, `"state":"alive"`},
 	{"GET /v1/log", "/v1/log", nil, `"log":`},
+	{"PUT /v1/values/{name}", "/v1/values/mode", []string{"--data-binary", "<on>"}, `"confirmed":true`},
+	{"GET /v1/values", "/v1/values", nil, `"value":"<on>"`},
+	{"GET /v1/values/{name}", "/v1/values/mode", nil, `"value":"<on>"`},
+	{"DELETE /v1/values/{name}", "/v1/values/mode", nil, `"members":2`},
 	{"GET /v1/tags", "/v1/tags", nil, `{"role":"web"}`},
 	{"PATCH /v1/tags", "/v1/tags", []string{"-d", `{"role":null,"dc":"east"}`}, `{"dc":"east"}`},
 	{"PUT /v1/tags", "/v1/tags", []string{"-d", `{"role":"db"}`}, `{"role":"db"}`},
@@ -204,8 +208,8 @@ func TestEveryOperationFitsItsDescription(t *testing.T) {
 	network := process.LoopbackSubnet(t)
 	ip := network + ".1"
 	first := startAgent(t, "a/<b>", ip, "-encrypt="+firstKey, "-auth-tokens-file="+tokens, "-tag=role=web",
-		"-event-handler=query:uptime=echo up")
-	second := startAgent(t, "two", network+".2", "-encrypt="+firstKey, "-join="+first.Bind, "-profile=local")
+		"-event-handler=query:uptime=echo up", "-snapshot="+tokens+".first")
+	second := startAgent(t, "two", network+".2", "-encrypt="+firstKey, "-snapshot="+tokens+".second", "-join="+first.Bind, "-profile=local")
 	if err := first.AwaitMembers(t.Context(), 2, time.Minute); err != nil {
 		t.Fatal(err)
 	}

@@ -71,7 +71,7 @@ func (a *agentProcess) serveHTTP() error {
 		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Verdict: a.doctor.Verdict, Log: a.log,
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
 		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.fixedToken(), Anonymous: anonymous,
-		Hosts: a.config.HTTPHosts, Handlers: a.handlers.Status,
+		Hosts: a.config.HTTPHosts, Handlers: a.handlers.Status, Values: a.values,
 		OnRefusal: a.handlers.NoteRefusal,
 	})
 	a.web.server.Store(server)
@@ -173,6 +173,7 @@ func (a *agentProcess) collectMetrics(e *httpapi.Exposition) {
 	e.Gauge("serf_handler_events_queued", "Events waiting for event handlers.").Sample(float64(a.handlers.Queued()))
 	a.collectCheckMetrics(e)
 	a.collectRunMetrics(e)
+	collectValueMetrics(e, a.values.Status())
 	collectReleaseMetrics(e, a.releases.Statuses())
 	a.rendered.collectMetrics(e)
 	e.Gauge("serf_rpc_clients", "Connected RPC clients.").Sample(float64(a.server.Clients()))

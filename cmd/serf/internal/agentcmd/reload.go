@@ -182,6 +182,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	a.handlers.Set(handlers, options)
 	a.setChecks()
 	a.releases.Reload()
+	a.values.Run(a.handlers.ForValues())
 	a.rendered.forgetGone(a.log)
 	switch {
 	case tagsErr != nil:

@@ -50,6 +50,7 @@ func (a *agentProcess) serveRPC() error {
 		Log:          a.log,
 		Left:         a.onLeft,
 		Doctor:       a.doctor,
+		Values:       a.values,
 		RelayRun:     a.runs.Relay,
 		OnGarbage:    collectGarbage,
 		OnRefusal:    a.handlers.NoteRefusal,
@@ -119,6 +120,7 @@ func (b rpcBackend) Stats() map[string]map[string]string {
 	b.process.addCheckStats(groups)
 	b.process.addDrainStats(groups)
 	b.process.addRunStats(groups)
+	addValueStats(groups, b.process.values.Status())
 	if server := b.process.web.server.Load(); server != nil {
 		groups["http"] = server.Stats()
 	}

@@ -1,0 +1,70 @@
+package httpapi
+
+import (
+	"cmp"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"serf/agent/journal"
+	"serf/agent/rpc"
+	"serf/agent/values"
+	"serf/sim/testutil"
+)
+
+// serveValues returns the URL of the values of a single agent, and its store.
+func serveValues(t *testing.T, snapshot string) (string, *values.Store) {
+	a := startMember(t, "a", "")
+	store := values.Open(a, snapshot, journal.New(journal.Options{}))
+	t.Cleanup(store.Close)
+	return serve(t, nil, func(c *Config) { c.Agent, c.Backend, c.Values = a, rpc.ForAgent(a), store }) + "/v1/values", store
+}
+
+func TestValuesOverHTTP(t *testing.T) {
+	url, _ := serveValues(t, filepath.Join(t.TempDir(), "snapshot"))
+	for _, c := range []struct {
+		method, path, body, header string
+		status                     int
+		want                       string
+	}{
+		{"GET", "", "", "", 200, `{"values":{}}`},
+		{"PUT", "/x", "on", "", 401, "event"},
+		{"PUT", "/x", "<\"on\">\n", asOperator, 200, `"unreached":[],"unsupported":[],"confirmed":true`},
+		{"PUT", "/x", "", asOperator, 400, "use DELETE"},
+		{"PUT", "/x", "a\nb", asOperator, 400, "one line"},
+		{"PUT", "/x", strings.Repeat("a", 513), asOperator, 413, "512 bytes"},
+		{"PUT", "/a%20b", "on", asOperator, 400, "invalid name"},
+		{"GET", "/a%20b", "", "", 400, "invalid name"},
+		{"GET", "", "", "", 200, `{"values":{"x":{"value":"<\"on\">","by":"a"}}}`},
+		{"DELETE", "/x", "", asOperator, 200, `"members":1`},
+		{"GET", "/x", "", "", 200, `{"value":"","by":""}`},
+	} {
+		response, text := request(t, c.method, url+c.path, c.body, cmp.Or(c.header, "Accept: */*"))
+		if response.StatusCode != c.status || !strings.Contains(text, c.want) {
+			t.Errorf("%s %s: got %d with %s, want %d with %s", c.method, c.path, response.StatusCode, text, c.status, c.want)
+		}
+	}
+	response, _ := request(t, "PUT", url+"/x", "on", asOperator, `If-Match: "1"`)
+	testutil.Want(t, "the status of a conditional change", response.StatusCode, http.StatusBadRequest)
+}
+
+func TestUnconfirmedValueIsNotASuccess(t *testing.T) {
+	url, _ := serveValues(t, "")
+	if response, text := request(t, "PUT", url+"/x", "on", asOperator); response.StatusCode != 502 || !strings.Contains(text, `"unconfirmed"`) {
+		t.Errorf("got %d with %s", response.StatusCode, text)
+	}
+}
+
+func TestClientWaitsForOneValue(t *testing.T) {
+	url, store := serveValues(t, "")
+	first, _ := request(t, "GET", url+"/x", "")
+	known := "If-None-Match: " + first.Header.Get("ETag")
+	_, err := store.Write(t.Context(), "other", "1")
+	testutil.Require(t, err)
+	response, _ := request(t, "GET", url+"/x?wait=1s", "", known)
+	testutil.Want(t, "the status without a change", response.StatusCode, http.StatusNotModified)
+	go func() { _, _ = store.Write(t.Context(), "x", "on") }()
+	_, text := request(t, "GET", url+"/x?wait=5m", "", known)
+	testutil.Want(t, "the changed value", text, `{"value":"on","by":"a"}`+"\n")
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"serf/agent/rpc"
+	"serf/sim/testutil"
+)
+
+// fakeValues has a function for writes, and one value with text that a terminal would interpret.
+type fakeValues func(ctx context.Context) (rpc.ValueResult, error)
+
+func (fakeValues) Read(context.Context) (map[string]rpc.Value, <-chan struct{}, error) {
+	return map[string]rpc.Value{"x": {Value: "a\u202eb", By: "n\x1b[2J"}}, nil, nil
+}
+
+func (f fakeValues) Write(ctx context.Context, _, _ string) (rpc.ValueResult, error) { return f(ctx) }
+
+func TestStatusOfAChangedValue(t *testing.T) {
+	for _, c := range []struct {
+		result rpc.ValueResult
+		err    error
+		status int
+		text   string
+	}{
+		{rpc.ValueResult{Members: 2, Confirmed: true, Unreached: []string{"a\nb"}}, nil, 0, `when they return: a\nb`},
+		{rpc.ValueResult{Members: 2, Confirmed: true, Replaced: true}, nil, 0, "already replaced"},
+		{rpc.ValueResult{Members: 2, Saved: 1}, nil, 2, "could still be lost"},
+		{rpc.ValueResult{}, errors.New("isolated"), 1, "isolated"},
+	} {
+		write := fakeValues(func(context.Context) (rpc.ValueResult, error) { return c.result, c.err })
+		stdout, _, status := runOn(fakeAgent(t, rpc.ServerConfig{Values: write}), false, "values", "-set", "x=on")
+		if status != c.status || !strings.Contains(stdout, c.text) {
+			t.Errorf("got status %d with %q, want %d with %q", status, stdout, c.status, c.text)
+		}
+	}
+}
+
+func TestAgentThatExitsDuringAChangeGivesStatus2(t *testing.T) {
+	begun, ended := make(chan struct{}), make(chan struct{})
+	addr, stop, err := startFakeAgent(rpc.ServerConfig{Values: fakeValues(func(context.Context) (rpc.ValueResult, error) {
+		close(begun)
+		<-ended
+		return rpc.ValueResult{}, nil
+	})})
+	testutil.Require(t, err)
+	stopped := make(chan error)
+	go func() {
+		<-begun
+		stopped <- stop()
+	}()
+	stdout, _, status := runOn(addr, false, "values", "-delete", "x")
+	close(ended)
+	testutil.Require(t, <-stopped)
+	if status != 2 || !strings.Contains(stdout, "may or may not be in effect") {
+		t.Errorf("got status %d with %q", status, stdout)
+	}
+}
+
+func TestListedValuesStayText(t *testing.T) {
+	stdout, _, status := runOn(fakeAgent(t, rpc.ServerConfig{Values: fakeValues(nil)}), true, "values")
+	if status != 0 || !strings.HasPrefix(stdout, "x  ") || strings.ContainsAny(stdout, "\x1b\u202e") {
+		t.Errorf("got status %d with %q", status, stdout)
+	}
+}

@@ -1,0 +1,2 @@
+// Package values tests and measures "serf values" with real agents.
+package values
