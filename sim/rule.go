@@ -51,6 +51,7 @@ func (w *World) Partition(hosts ...int) {
 	for _, i := range w.Network.placesOf(hosts) {
 		w.Network.group[i] = side
 	}
+	w.traceEvent("partition", hosts)
 }
 
 // CutOff separates the first two fifths of the hosts, and at least one, from the others.
@@ -63,4 +64,13 @@ func (w *World) CutOff() {
 }
 
 // Heal ends all partitions. Rules stay.
-func (w *World) Heal() { w.Network.group = nil }
+func (w *World) Heal() {
+	var separated []int
+	for i, side := range w.Network.group {
+		if side != 0 {
+			separated = append(separated, i)
+		}
+	}
+	w.Network.group = nil
+	w.traceEvent("heal", separated)
+}

@@ -12,11 +12,14 @@ import (
 type Change struct {
 	// At is the virtual time in seconds.
 	At float64 `json:"at"`
-	// Event is what happened to Hosts: "start", "crash", "leave", "suspend", "resume" or "fault".
-	// Fault describes the fault.
+	// Event is what happened to Hosts: "start", "crash", "leave", "suspend", "resume", "fault",
+	// "partition" (World.Partition) or "heal". The trace of a scenario closes with "end", which has
+	// no hosts. Fault describes the fault.
 	Event string   `json:"event,omitempty"`
 	Hosts []string `json:"hosts,omitempty"`
 	Fault string   `json:"fault,omitempty"`
+	// For is how many seconds the fault impairs hosts that stay up. It is 0 for other faults.
+	For float64 `json:"for,omitempty"`
 
 	// Observer is the member whose table changed, and Member the one that it is about.
 	Observer string `json:"observer,omitempty"`
@@ -132,9 +135,16 @@ func (t *tracer) event(s *Sight, what string, hosts ...int) {
 		c.Hosts = append(c.Hosts, t.world.Name(i))
 	}
 	if s.Kind == SawFault {
-		c.Fault = s.Fault.describe()
+		c.Fault, c.For = s.Fault.describe(), s.Fault.impairment().Seconds()
 	}
 	t.emit(&c)
+}
+
+// traceEvent adds an event that the checkers do not need to the trace, if there is one.
+func (w *World) traceEvent(what string, hosts []int) {
+	if t := w.watch.tracer; t != nil && len(hosts) > 0 {
+		t.event(&Sight{At: w.Now()}, what, hosts...)
+	}
 }
 
 func (t *tracer) entry(observer, member int) *tableEntry {

@@ -67,7 +67,8 @@ func (s *Status) noteRelease(r releasing, isReturning bool) {
 	}
 }
 
-// addVersions adds the tag release_NAME to announced for each service. The caller holds mu.
+// addVersions adds the tags release_NAME and reverting_NAME to announced for each service. The
+// caller holds mu.
 func (m *Monitor) addVersions(announced map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
 		key, version := servicetag.Name(name).VersionKey(), m.releases[name].Version
@@ -76,5 +77,9 @@ func (m *Monitor) addVersions(announced map[string]string) {
 				"The tag %s hides the version that serf release has installed; remove it from the configuration, or with serf tags -delete", key)
 		}
 		m.addTag(announced, key, version, "only serf release -list shows the version")
+	}
+	// These come last, so that they never take the room of a version.
+	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
+		m.addTag(announced, servicetag.Name(name).RevertKey(), m.releases[name].Reverting, "the web page does not name the version that has failed")
 	}
 }

@@ -30,6 +30,13 @@ func TestInstallIsADeployUntilTheCheckPasses(t *testing.T) {
 	})
 }
 
+func TestRevertNamesTheVersionThatHasFailed(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		f.announce(release.Announcement{Version: "unfinished", Reverting: "v2", Drained: true, Deploying: true})
+		f.want("drained: serf release (up)", "port_http=80", "deploying_http=release down_http=80 release_http=unfinished reverting_http=v2")
+	})
+}
+
 func TestInstallOfAHeldServiceIsNotAnOutage(t *testing.T) {
 	withFixture(t, pass, func(f *fixture) {
 		f.announce(release.Announcement{Drained: true, Deploying: true, Held: true})

@@ -12,7 +12,8 @@
 //
 // There is one socket for each address family and interface. Agents send queries from any port and
 // get unicast responses. Clients that send from port 5353, such as Avahi, get multicast responses,
-// and a goodbye when the agent stops.
+// and a goodbye when the agent stops. If no other host responds, as behind a firewall that opens
+// only port 5353, an agent repeats its query from that port.
 //
 // An instance is complete if one message has its PTR, SRV and TXT records and an address. If the
 // first response is incomplete, one follow-up query asks for the rest.

@@ -9,3 +9,6 @@ import "net"
 func (f family) bind(on *net.Interface) (*net.UDPConn, error) {
 	return net.ListenMulticastUDP(f.network, on, net.UDPAddrFromAddrPort(f.group))
 }
+
+// listenUnicast returns nil, because the socket of bind also receives unicast packets.
+func (family) listenUnicast(*net.Interface) *net.UDPConn { return nil }

@@ -183,3 +183,53 @@ func TestQueriesAboveLimitAreCounted(t *testing.T) {
 	_ = m.conn.Close()
 	<-done
 }
+
+func TestOtherTrafficOnTheSharedPortIsNotCounted(t *testing.T) {
+	w := newWorld(t)
+	m, to := newQuerySocket(t)
+	m.isShared = true
+	s := openSender(t, "127.77.53.2", to)
+	for i := range sourcePacketsMax + 2 {
+		packet := w.service.queryForOthers()
+		if i > sourcePacketsMax {
+			packet = partialAnswer(t, 1)
+		}
+		_, err := s.WriteToUDPAddrPort(packet, to)
+		testutil.Require(t, err)
+	}
+	testutil.Want(t, "responses", len(w.readPackets(t, m, 1)), 1)
+	testutil.Want(t, "ignored packets", w.Stats().Ignored(), 0)
+}
+
+func TestOnlyOtherAgentsRespondToAQueryFromThePort(t *testing.T) {
+	own, other := testService(t, "x", "me", "10.0.0.1:7946"), testService(t, "x", "other", "10.0.0.2:7946")
+	if response, _ := own.answer(own.queryForOthers(), port); response != nil {
+		t.Error("the agent responds to its own query")
+	}
+	if response, toAll := other.answer(own.queryForOthers(), port); response == nil || !toAll {
+		t.Error("the other agent does not respond by multicast")
+	}
+}
+
+func TestClusterAsksForMulticastAboutOncePerPoll(t *testing.T) {
+	const members, rounds = 50, 100
+	w := newWorld(t)
+	addrs := make([]string, members)
+	for i := range addrs {
+		addrs[i] = fmt.Sprintf("10.0.1.%d:7946", i)
+	}
+	w.runPoll()
+	testutil.Want(t, "an agent that is alone", w.runPoll().mayAskFromPort(), true)
+	_, err := w.agent.Join(t.Context(), addrs, false)
+	testutil.Require(t, err)
+	r, asked := w.runPoll(), 0
+	for range members * rounds {
+		if r.mayAskFromPort() {
+			asked++
+		}
+	}
+	// The limits are more than 8 standard deviations from the mean.
+	if asked < rounds/10 || asked > 2*rounds {
+		t.Errorf("%d members asked %d times in %d polls each", members, asked, rounds)
+	}
+}

@@ -29,6 +29,20 @@ func question(id uint16, name dnsmessage.Name, t dnsmessage.Type) ([]byte, error
 	return m.Pack()
 }
 
+// queryForOthers returns a query for the service that lists this agent as a known answer, so that it
+// does not respond to itself by multicast. RFC 6762 §7.1.
+func (s *service) queryForOthers() []byte {
+	m := dnsmessage.Message{
+		Questions: []dnsmessage.Question{{Name: s.name, Type: dnsmessage.TypePTR, Class: dnsmessage.ClassINET}},
+		Answers:   []dnsmessage.Resource{record(s.name, &dnsmessage.PTRResource{PTR: s.instance})},
+	}
+	text, err := m.Pack()
+	if err != nil {
+		return nil // impossible: the names were checked
+	}
+	return text
+}
+
 // answer returns the response to the query b from the given port, or nil if b does not concern s.
 // toAll reports whether to send it by multicast, so that other clients can cache it.
 func (s *service) answer(b []byte, from uint16) (answer []byte, toAll bool) {

@@ -30,7 +30,10 @@ func (d *Doctor) Verdict() verdict.Verdict {
 }
 
 // localSubjects says what the findings with an ID are about.
-var localSubjects = map[string]string{"service": "its services", "release": "its releases", "render": "its rendered files", "values": "its values"}
+var localSubjects = map[string]string{
+	"service": "its services", "release": "its releases", "render": "its rendered files", "handlers": "its event handlers",
+	"values": "its values",
+}
 
 // localConcerns returns one concern for each test that has a warning in Config.LocalFindings. Their
 // texts can quote scripts and servers, and clients that may not run a doctor can read a verdict.

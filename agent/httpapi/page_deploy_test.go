@@ -79,14 +79,16 @@ func TestEventsTellHowAReleaseHasEnded(t *testing.T) {
 	ctx := openPage(t, url, 1440, 900)
 	for _, tags := range [][]string{
 		{installing, up + "v1", up + "v1"}, {up + "unfinished", up + "v1", up + "v1"}, {up + "v2", up + "v1", up + "v1"},
-		{up + "v2", installing, up + "v1"}, {up + "v2", up + "v1", up + "v1"},
+		{up + "v2", installing, up + "v1"}, {up + "v2", installing + " reverting_http=v3", up + "v1"},
+		{up + "v2", up + "unfinished reverting_http=v3", up + "v1"}, {up + "v2", up + "v1", up + "v1"},
 		{up + "v2", up + "v1", installing}, {up + "v2", up + "v1", up + "unfinished"},
 	} {
 		f.set(withTags(tags...)...)
 		request(t, "GET", url+"/v1/members", "") // records the change
 	}
 	for range 2 { // from the stream, and after a reload from the list
-		waitForText(ctx, t, "#events", "host0001 installed http v2, replacing v1", "host0002 returned to http v1", "host0003 has not finished installing http")
+		waitForText(ctx, t, "#events", "host0001 installed http v2, replacing v1", "host0002 failed to install http v3",
+			"host0002 returned to http v1", "host0003 has not finished installing http")
 		waitFor(ctx, t, "no open install of host0001", "!document.querySelector('#events').textContent.includes('host0001 has not')")
 		shoot(ctx, t, "story")
 		if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
@@ -119,18 +121,16 @@ func TestBackClosesTheDialog(t *testing.T) {
 	}
 }
 
-func TestPageBlamesTheAgentOnlyForItsOwnErrors(t *testing.T) {
+func TestPageListsCountersApartFromTheVerdict(t *testing.T) {
 	url := serve(t, newFake(cluster(3)...))
 	ctx := openPage(t, url, 1440, 900)
-	for _, tt := range []struct{ counter, heading, problems string }{
-		{"strangers_passed_over", ".", ""},
-		{"events_replaced", ".", ""},
-		{"streams_bad", ".", "!7streams badgrowing"},
-		{"packets_wrong_key", ".", "!7packets from a host with another encryption keygrowing"},
-		{"log_lines_lost", ", but this agent has a problem.", "!7log lines lostgrowing"},
-		{"handler_events_dropped", ", but this agent has a problem.", "!7handler events droppedgrowing"},
-		{"dials_refused", ", but this agent has a problem.", "!7dials refusedgrowing"},
-		{"packets_dropped", ", but this agent is losing packets.", "!7packets dropped, because this agent reads them too slowlygrowing"},
+	for _, tt := range []struct{ counter, problems string }{
+		{"strangers_passed_over", ""},
+		{"events_replaced", ""},
+		{"streams_bad", "!7streams badgrowing"},
+		{"packets_wrong_key", "!7packets from a host with another encryption keygrowing"},
+		{"handler_events_dropped", "!7handler events droppedgrowing"},
+		{"packets_dropped", "!7packets dropped, because this agent reads them too slowlygrowing"},
 	} {
 		// The agent sends its counters only every 10 s. The click draws the page.
 		waitFor(ctx, t, "the effect of "+tt.counter, fmt.Sprintf(`import('./cluster.js').then((m) => { window.state = m.cluster; });
@@ -138,6 +138,12 @@ func TestPageBlamesTheAgentOnlyForItsOwnErrors(t *testing.T) {
 			state.growing = new Map([[%[1]q, Date.now()]]);
 			document.querySelector('#show-members').click();
 			document.querySelector('h1').textContent === %[2]q && document.querySelector('#problems').textContent === %[3]q`,
-			tt.counter, "All 3 members are alive"+tt.heading, tt.problems))
+			tt.counter, "All 3 members are alive.", tt.problems))
 	}
+	waitFor(ctx, t, "the slow agent", `state.growing.clear();
+		state.status.health = 3;
+		state.slowSince = Date.now() - 10000;
+		document.querySelector('#show-members').click();
+		document.querySelector('h1').textContent === 'All 3 members are alive.' &&
+			document.querySelector('#problems').textContent === '!This agentis slow: health score 3, 0 is healthy'`)
 }

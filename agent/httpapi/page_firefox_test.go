@@ -37,12 +37,12 @@ func TestFirefoxShowsAFailureAndALostAgent(t *testing.T) {
 // Firefox's cache holds back a request while another response for the same URL is open.
 func TestFirefoxUpdatesTwoWindows(t *testing.T) {
 	f, ln := newFake(cluster(5)...), listen(t, "127.0.0.1:0")
-	s := serveListener(t, f, ln, withHandlers(failingHandler))
+	s := serveListener(t, f, ln, withHandlers(failingHandler), withHandlerConcern)
 	browser, address := startFirefox(t), "http://"+ln.Addr().String()
 	var windows []firefoxPage
 	for range 2 {
 		window := browser.openWindow(address)
-		window.waitForHeading("All 5 members are alive, but an event handler of this agent is failing.")
+		window.waitForHeading(handlerHeading)
 		windows = append(windows, window)
 	}
 	testutil.Eventually(t, "a stream for each window", func() bool { return len(s.streams.taken) == 2 })

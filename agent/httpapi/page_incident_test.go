@@ -16,6 +16,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/handler"
+	"serf/agent/internal/verdict"
 	"serf/eventbus"
 )
 
@@ -36,16 +37,25 @@ func evaluate[T any](ctx context.Context, t *testing.T, script string) T {
 	return value
 }
 
+const handlerHeading = "Needs attention: host0001: a handler fails"
+
+// withHandlerConcern gives the verdict the concern of an agent whose event handler fails.
+func withHandlerConcern(c *Config) {
+	concern := verdict.Concern{ID: "handlers", Member: "host0001", Text: "host0001: a handler fails"}
+	c.Verdict = func() verdict.Verdict { return verdict.Of(c.Agent.RatedView()).With([]verdict.Concern{concern}) }
+}
+
 func TestPageExplainsAnIncident(t *testing.T) {
 	members, now := cluster(5), time.Now()
 	f := newFake(members...)
-	address := serve(t, f,
+	address := serve(t, f, withHandlerConcern,
 		withFailures(agent.Failure{Member: "host0002", Time: now, Cause: agent.CauseStopped, Detail: "its host refused connections"}),
 		withHandlers(handler.Status{Filters: "user:deploy", Runs: 3, Failed: 2, FailedInRow: 2, LastError: "exit status 1", LastFailure: now},
 			handler.Status{Filters: "query", RunningSince: now.Add(-time.Hour), Queued: 7}))
 	ctx := openPage(t, address, 1440, 900)
-	waitForHeading(ctx, t, "All 5 members are alive, but an event handler of this agent is failing.")
+	waitForHeading(ctx, t, handlerHeading)
 	waitForText(ctx, t, "#problems", "Handler for user:deployexit status 1, 2 of 3 runs failed", "still running, 7 events waiting")
+	waitFor(ctx, t, "no second item for a handler", "!document.querySelector('#problems').textContent.includes('a handler fails')")
 
 	members[1] = newMember("host0002", eventbus.StatusAlive, "role", "web", "version", "1.4.3", "a", "1", "b", "2", "c", "3")
 	f.set(members...)

@@ -72,7 +72,7 @@ func TestDialogRepeatsDoubtsAboutTheAgent(t *testing.T) {
 	waitForText(ctx, t, "#member[open]", "This agent has lost contact with its cluster.")
 }
 
-// Without the status in the stream, the page cannot know of a failing handler or a hung agent.
+// Without the status in the stream, the page cannot know of a hung agent.
 func TestPageHasNoCheckMarkWithoutAStream(t *testing.T) {
 	address := serve(t, newFake(cluster(5)...), withHandlers(failingHandler))
 	for name, stream := range map[string]http.HandlerFunc{

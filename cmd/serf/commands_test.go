@@ -58,7 +58,7 @@ func TestSuccessfulCommandsPrintNothingOnStandardError(t *testing.T) {
 	lines := append(slices.Clone(successes), "leave -format=json")
 	for _, line := range lines {
 		var out, errs bytes.Buffer
-		if status := run(line, &out, &errs); status != 0 || exceptAlone(&errs) != "" {
+		if status := run(line, &out, &errs); status != 0 || exceptWarnings(&errs) != "" {
 			t.Errorf("serf %s: exit status %d, printed %q and %q", line, status, out.String(), errs.String())
 		}
 		if strings.Contains(line, "-format=json") && !strings.HasPrefix(line, "monitor") && !json.Valid(out.Bytes()) {
@@ -79,9 +79,12 @@ func TestSuccessfulCommandsPrintNothingOnStandardError(t *testing.T) {
 	}
 }
 
-// exceptAlone returns standard error without the warning of "serf keys" that the agent is alone.
-func exceptAlone(errs *bytes.Buffer) string {
-	return strings.TrimPrefix(errs.String(), aloneWarning+"\n")
+var unknownNope = regexp.MustCompile(`^warning: unknown member "nope" .*\n`)
+
+// exceptWarnings returns standard error without the warnings that successes cause on purpose: that
+// the agent is alone for "serf keys", and that it does not know the name "nope".
+func exceptWarnings(errs *bytes.Buffer) string {
+	return unknownNope.ReplaceAllString(strings.TrimPrefix(errs.String(), aloneWarning+"\n"), "")
 }
 
 func usesFlag(lines []string, command, name string) bool {
@@ -114,7 +117,7 @@ func TestCommandsFailIfOutputCannotBeWritten(t *testing.T) {
 		if strings.Contains(line, "-drain") && status == exitFailure {
 			wantStatus = exitFailure
 		}
-		if status != wantStatus || !strings.HasPrefix(exceptAlone(&errs), want) {
+		if status != wantStatus || !strings.HasPrefix(exceptWarnings(&errs), want) {
 			t.Errorf("serf %s: exit status %d and %q, want %d and %q", line, status, errs.String(), wantStatus, want)
 		}
 	}

@@ -28,8 +28,8 @@ func (p *program) forceLeaveCommand() *cli.Command {
 	}
 }
 
-// forceLeave prints nothing after a success, like HashiCorp Serf, unless it prunes an alive member,
-// or the agent has not joined.
+// forceLeave prints nothing after a success, like HashiCorp Serf. It warns on standard error if it
+// prunes an alive member, or if the agent does not know the name.
 func (p *program) forceLeave(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return usageFailure("A node name must be specified to force leave.")
@@ -44,16 +44,14 @@ func (p *program) forceLeave(c *cli.Context) error {
 	if err != nil {
 		return failure("Error force leaving: %v", err)
 	}
-	missing, isLost := "", false
-	if !known && p.interactive() {
-		missing, isLost = missingCount(c, client), slices.Contains(lostNames(c, client), node)
+	var stats map[string]map[string]string
+	if !known {
+		stats, _ = client.Stats(c.Context) // the command works without them
 	}
-	// Scripts can rely on an empty standard error without -prune. The agent logs a warning too.
-	wasJoining := !known && (prune || p.interactive()) && isJoining(c, client)
 	if err := client.ForceLeave(c.Context, node, prune); err != nil {
 		return failure("Error force leaving: %v", err)
 	}
-	if wasJoining {
+	if isJoining(stats) {
 		fmt.Fprintln(p.stderr, "warning: this agent has not joined, so the command may have reached "+
 			"no other member; if others are running, repeat it on one of them")
 	}
@@ -61,9 +59,12 @@ func (p *program) forceLeave(c *cli.Context) error {
 		// Scripts that shrink a cluster prune a member first and stop it afterwards.
 		fmt.Fprintf(p.stderr, "warning: %q was alive, and stays a member if its agent still runs; "+
 			"run serf leave on its host, or stop the agent, then run this command again\n", node)
-	} else if !isLost && (missing == "" || missing == missingCount(c, client)) {
-		// A member that was lost or missing is not in the list, but the command has removed it.
-		p.hint(forceLeaveHint(node, before, known, prune))
+	} else if known {
+		p.hint(forceLeaveHint(node, before, prune))
+	} else if !wasRemembered(c, client, node, stats) {
+		// It may have failed before this agent joined, and "serf keys" may have named it.
+		warning := unknownNameWarning(node, stats, "the command affects only members that know this name")
+		fmt.Fprintln(p.stderr, p.hidden.Hide(warning))
 	}
 	if c.String("format") == "text" {
 		return nil
@@ -73,26 +74,30 @@ func (p *program) forceLeave(c *cli.Context) error {
 	})
 }
 
-// isJoining reports whether the agent is known to wait for its first join.
-func isJoining(c *cli.Context, client *rpc.Client) bool {
-	stats, _ := client.Stats(c.Context)
+// isJoining reports whether the agent with these stats is known to wait for its first join.
+func isJoining(stats map[string]map[string]string) bool {
 	state := stats["view"]["state"]
 	return state == agent.ViewJoining.String() || state == agent.ViewRejected.String()
 }
 
-// missingCount returns the number of members that the view of the agent misses, or "" if it does
-// not tell.
-func missingCount(c *cli.Context, client *rpc.Client) string {
-	stats, _ := client.Stats(c.Context)
-	return stats["view"]["missing_members"]
+// wasRemembered reports whether node was a lost or missing member. Such a member is not in the list,
+// but a force-leave removes it. before has the stats from before the force-leave.
+func wasRemembered(c *cli.Context, client *rpc.Client, node string, before map[string]map[string]string) bool {
+	if slices.Contains(lostIn(before), node) {
+		return true
+	}
+	// The stats name only the first missing members.
+	missing := before["view"]["missing_members"]
+	if missing == "" || missing == "0" {
+		return false
+	}
+	after, _ := client.Stats(c.Context)
+	return after["view"]["missing_members"] != missing
 }
 
-// forceLeaveHint explains a force-leave without a lasting effect.
-func forceLeaveHint(node string, before rpc.Member, known, prune bool) string {
+// forceLeaveHint explains a force-leave of a listed member that has no lasting effect.
+func forceLeaveHint(node string, before rpc.Member, prune bool) string {
 	switch {
-	case !known:
-		// It may have failed before this agent joined, and "serf keys" may have named it.
-		return fmt.Sprintf("unknown member %q on this agent; the command affects only members that know this name", node)
 	case before.Status == "alive":
 		return fmt.Sprintf("%q is alive and will rejoin; to remove it, run serf leave on its host", node)
 	case before.Status == "left" && !prune:
@@ -103,16 +108,27 @@ func forceLeaveHint(node string, before rpc.Member, known, prune bool) string {
 
 // memberNamed returns the member called name. known is false if the agent has no such member.
 func memberNamed(c *cli.Context, client *rpc.Client, name string) (m rpc.Member, known bool, err error) {
-	list, err := client.MembersFiltered(c.Context, nil, "", expressionFor(name))
-	if err != nil {
-		return m, false, err
+	members, err := membersNamed(c, client, name)
+	m, known = members[name]
+	return m, known, err
+}
+
+// membersNamed returns, by name, at least those members of the agent that have one of the names.
+func membersNamed(c *cli.Context, client *rpc.Client, names ...string) (map[string]rpc.Member, error) {
+	if len(names) == 0 {
+		return nil, nil
 	}
+	expressions := make([]string, len(names))
+	for i, name := range names {
+		expressions[i] = expressionFor(name)
+	}
+	// The agent puts ^ and $ only around the whole expression.
+	list, err := client.MembersFiltered(c.Context, nil, "", strings.Join(expressions, "$|^"))
+	members := make(map[string]rpc.Member, len(list))
 	for _, m := range list {
-		if m.Name == name {
-			return m, true, nil
-		}
+		members[m.Name] = m
 	}
-	return m, false, nil
+	return members, err
 }
 
 // expressionFor returns a regular expression that matches name. Expressions must be valid UTF-8 and

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/urfave/cli/v2"
 
@@ -34,23 +35,27 @@ func matchesStatus(expr string) bool {
 	return err != nil || slices.ContainsFunc(statuses, re.MatchString)
 }
 
-// hintAboutSilence explains why members may not have responded to the query q. responded contains
-// the names of those that did.
-func (p *program) hintAboutSilence(c *cli.Context, client *rpc.Client, q rpc.QueryParams, responded map[string]bool) {
-	for _, name := range q.Nodes {
-		if responded[name] {
-			continue
-		}
-		switch m, known, err := memberNamed(c, client, name); {
-		case err != nil: // the agent may have exited after the query
-			return
+// explainSilence explains why members may not have responded to the query q. responded contains the
+// names of those that did. Scripts get only the warnings about unknown names.
+func (p *program) explainSilence(c *cli.Context, client *rpc.Client, q rpc.QueryParams, responded map[string]bool) {
+	silent := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(q.Nodes))), func(name string) bool { return responded[name] })
+	members, err := membersNamed(c, client, silent...)
+	if err != nil {
+		return // the agent may have exited after the query
+	}
+	stats := sync.OnceValue(func() map[string]map[string]string {
+		stats, _ := client.Stats(c.Context) // the warning is true without them
+		return stats
+	})
+	for _, name := range silent {
+		switch m, known := members[name]; {
 		case !known:
-			p.hint(unknownMember(name))
+			fmt.Fprintln(p.stderr, p.hidden.Hide(unknownNameWarning(name, stats(), "see serf members")))
 		case m.Status != "alive":
 			p.hint(fmt.Sprintf("%q cannot respond because it is %s", name, m.Status))
 		}
 	}
-	if len(responded) == 0 && len(q.Tags) > 0 && !anyTagged(c, client, q.Tags) {
+	if p.interactive() && len(responded) == 0 && len(q.Tags) > 0 && !anyTagged(c, client, q.Tags) {
 		p.hint("no live member has matching tags; see serf members")
 	}
 }
@@ -101,4 +106,17 @@ func withTags(list []rpc.Member, tags map[string]string, compile func(string) (*
 // unknownMember is the hint about a name that the agent does not know.
 func unknownMember(name string) string {
 	return fmt.Sprintf("unknown member %q; see serf members", name)
+}
+
+// unknownNameWarning is the warning about a name that is not in the member list of the agent with
+// these stats. It speaks only for that agent: other members may know a member that failed before
+// this agent joined, and HashiCorp Serf does not say whether its list is complete.
+func unknownNameWarning(name string, stats map[string]map[string]string, advice string) string {
+	if slices.Contains(lostIn(stats), name) {
+		return fmt.Sprintf("warning: this agent has not reached %q since its start", name)
+	}
+	if doubt, _ := viewDoubt(stats["view"]); doubt != "" {
+		advice = "its member list may be incomplete, because it is " + doubt
+	}
+	return fmt.Sprintf("warning: unknown member %q on this agent; %s", name, advice)
 }

@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"serf/agent/rpc"
+	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // TestSuccessIsExplainedOnTerminal runs commands that succeed, probably without the intended
 // effect.
 func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 	addr := fakeAgent(t, rpc.ServerConfig{})
-	const wholeValue, unknown = "hint: no member matches; filters must match the whole value", `hint: unknown member "wbe1"`
+	const wholeValue = "hint: no member matches; filters must match the whole value"
 	const tagless = "hint: no live member has matching tags"
 	const partial = "warning: -tag matches only a part of the value on "
 	const itself = " is the address of this agent; to join another agent on the same host, add its port"
@@ -37,7 +39,6 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		{"members -role=web -format=json", "hint: -role is deprecated"},
 
 		{"query up", ""},
-		{"query -node=wbe1 -node=web1 up", unknown},
 		{"query -node=db up", `hint: "db" cannot respond because it is failed`},
 		{"query -tag role=^we$ none", tagless},
 		{"query -tag role=web none", ""},
@@ -49,7 +50,6 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		{"join db/10.0.0.5:7946 10.0.0.6", "hint: db/10.0.0.5:7946" + itself},
 		{"join 10.0.0.5:7947 [::1]", ""},
 
-		{"force-leave wbe1", unknown + " on this agent; the command affects only members that know this name"},
 		{"force-leave web1", `hint: "web1" is alive and will rejoin`},
 		{"force-leave old", `hint: "old" has already left`},
 		{"force-leave -prune old", ""},
@@ -68,6 +68,50 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 			t.Errorf("serf %s printed %q without a terminal", tt.args, hints)
 		}
 	}
+}
+
+// forgetful is an agent with the given stats and without members.
+type forgetful struct {
+	fakeBackend
+	stats map[string]map[string]string
+}
+
+func (*forgetful) Members() []*eventbus.Member { return nil }
+
+func (f *forgetful) Stats() map[string]map[string]string { return f.stats }
+
+func TestUnknownNamesAreReportedEverywhere(t *testing.T) {
+	type stats = map[string]map[string]string
+	const unknown = `warning: unknown member "db" on this agent; `
+	const seeList, onlyOthers = unknown + "see serf members\n", unknown + "the command affects only members that know this name\n"
+	const doubtful = unknown + "its member list may be incomplete, because it is isolated; run serf doctor\n"
+	for name, tt := range map[string]struct {
+		stats             stats
+		query, forceLeave string
+	}{
+		"joined":         {stats{"view": {"state": "joined", "missing_members": "0"}}, seeList, onlyOthers},
+		"HashiCorp Serf": {stats{"serf": {"members": "1"}}, seeList, onlyOthers},
+		"isolated":       {stats{"view": {"state": "isolated", "missing_members": "2"}}, doubtful, doubtful},
+		"lost":           {stats{"serf": {"lost_names": "db"}}, "warning: this agent has not reached \"db\" since its start\n", ""},
+	} {
+		addr := serveBackend(t, &forgetful{stats: tt.stats}, rpc.ServerConfig{})
+		for args, want := range map[string]string{"query -node=db -node=db up": tt.query, "force-leave db": tt.forceLeave} {
+			for _, terminal := range []bool{false, true} {
+				out, errs, status := runOn(addr, terminal, strings.Fields(args)...)
+				if terminal {
+					errs, _, _ = strings.Cut(errs, "hint: check whether all members got it")
+				}
+				if status != 0 || errs != want || strings.Contains(out, "db") {
+					t.Errorf("%s: serf %s: got status %d, %q and %q, want %q", name, args, status, out, errs, want)
+				}
+			}
+		}
+	}
+}
+
+func TestSilentMembersAreNotUnknown(t *testing.T) {
+	_, errs, _ := runOn(fakeAgent(t, rpc.ServerConfig{}), false, "query", "-node=db", "-node=old", "-node=we", "-node=web1", "none")
+	testutil.Want(t, "standard error", errs, "warning: unknown member \"we\" on this agent; see serf members\n")
 }
 
 func TestFlagAsPayloadIsRejectedOnTerminal(t *testing.T) {

@@ -227,3 +227,14 @@ func TestBandDoesNotFallToZeroWithoutAnInterval(t *testing.T) {
 		t.Errorf("%d bars are drawn, want %d", n, pointsMarked)
 	}
 }
+
+func TestManyLinesLookDifferent(t *testing.T) {
+	c := Chart{Series: make([]Series, colours*colours)}
+	first := make(map[string]int)
+	for i := range c.Series {
+		if k, isUsed := first[c.legendMark(i)]; isUsed {
+			t.Fatalf("line %d looks like line %d", i, k)
+		}
+		first[c.legendMark(i)] = i
+	}
+}

@@ -92,7 +92,7 @@ func wrap(text string, limit int) []string {
 
 var (
 	colourVariable = regexp.MustCompile(`--(\w+):(#\w+)`)
-	drawingRule    = regexp.MustCompile(`(?:svg text[\w.]*|\.(?:grid|line|mark|sure|band|expected|base|under|frame|good|bad|gone|faint|s\d|heat\d)[\w,.]*)\{[^}]*\}`)
+	drawingRule    = regexp.MustCompile(`(?:svg text[\w.]*|\.(?:grid|line|mark|sure|band|expected|dotted|base|under|frame|good|bad|gone|faint|s\d|heat\d)[\w,.]*)\{[^}]*\}`)
 )
 
 // lightStyle returns the rules of the page that drawings need. Colours are written out, because

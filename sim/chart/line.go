@@ -100,17 +100,24 @@ func (c *Chart) line(b *strings.Builder, x, y scale, i int) {
 	s := &c.Series[i]
 	fmt.Fprintf(b, `<g class="s%d">`, i%colours)
 	c.intervals(b, x, y, s)
-	class := "line"
-	if s.Expected {
-		class = "line expected"
-	}
-	fmt.Fprintf(b, `<path class="%s" d="%s"/>`, class, c.path(x, y, s.Points))
+	fmt.Fprintf(b, `<path class="%s" d="%s"/>`, c.lineClass(i), c.path(x, y, s.Points))
 	for k, p := range s.Points {
 		if hasMark(k, len(s.Points), i) {
 			mark(b, i, x.at(p.X), y.at(p.Y), fmt.Sprintf("%s: %s at %s", s.Name, Number(p.Y), Number(p.X)))
 		}
 	}
 	b.WriteString("</g>")
+}
+
+// lineClass returns the classes of line i. A line whose colour an earlier line has is dotted.
+func (c *Chart) lineClass(i int) string {
+	switch {
+	case c.Series[i].Expected:
+		return "line expected"
+	case i >= colours:
+		return "line dotted"
+	}
+	return "line"
 }
 
 // hasMark reports whether point k of n of line i has a mark. The marks of long lines have different
@@ -168,10 +175,11 @@ func (c *Chart) intervals(b *strings.Builder, x, y scale, s *Series) {
 
 // mark draws the shape of line i.
 func mark(b *strings.Builder, i int, x, y float64, title string) {
-	shape := [...]string{
+	// Each time that the colours repeat, they get other shapes.
+	shape := [colours]string{
 		"m-3 0a3 3 0 1 0 6 0a3 3 0 1 0 -6 0z", "m-2.7 -2.7h5.4v5.4h-5.4z", "m0 -3.6l3.4 6h-6.8z", "m0 -3.8l3.8 3.8l-3.8 3.8l-3.8 -3.8z",
 		"m-3 -3l6 6m0 -6l-6 6", "m0 3.6l3.4 -6h-6.8z", "m-3.5 0h7m-3.5 -3.5v7", "m-3.5 -1.3h7v2.6h-7z",
-	}[i%colours]
+	}[(i+i/colours)%colours]
 	fmt.Fprintf(b, `<path class="mark" d="M%s %s%s"><title>%s</title></path>`, coordinate(x), coordinate(y), shape, html.EscapeString(title))
 }
 
@@ -186,12 +194,8 @@ func (c *Chart) legend(b *strings.Builder) {
 
 // legendMark returns a short piece of line i with its mark.
 func (c *Chart) legendMark(i int) string {
-	class := "line"
-	if c.Series[i].Expected {
-		class = "line expected"
-	}
 	var b strings.Builder
-	fmt.Fprintf(&b, `<g class="s%d"><path class="%s" d="M0 6H26"/>`, i%colours, class)
+	fmt.Fprintf(&b, `<g class="s%d"><path class="%s" d="M0 6H26"/>`, i%colours, c.lineClass(i))
 	mark(&b, i, 13, 6, c.Series[i].Name)
 	return b.String() + "</g>"
 }

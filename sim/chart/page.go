@@ -30,10 +30,10 @@ h1{font-size:1.6rem;line-height:1.25;margin:.5rem 0}h2{font-size:1.4rem;margin:3
 .dim,.note{color:var(--dim)}.note{font-size:.85rem}.warn,.BROKEN{color:var(--bad);font-weight:600}.held{color:var(--good)}
 .charts{display:grid;grid-template-columns:repeat(auto-fill,minmax(min(100%,22rem),1fr));gap:1rem;align-items:start}
 figure{margin:0;padding:.9rem;border:1px solid var(--rule);border-radius:8px;background:var(--card);min-width:0}
-figcaption{font-weight:600;margin-bottom:.4rem}.charts.wide{grid-template-columns:repeat(auto-fill,minmax(min(100%,30rem),1fr))}figure>svg{display:block;width:100%;max-width:34rem;height:auto}
+figcaption{font-weight:600;margin-bottom:.4rem}.charts.wide{grid-template-columns:repeat(auto-fill,minmax(min(100%,30rem),1fr))}figure>svg{display:block;width:100%;max-width:34rem;height:auto;overflow:visible}
 svg text{font:11.5px system-ui,sans-serif;fill:var(--dim)}svg text.axis{fill:var(--fg)}
 .grid,.base{stroke:var(--rule);fill:none}.base{stroke:var(--dim)}
-.line{fill:none;stroke:currentColor;stroke-width:1.8;stroke-linejoin:round}.expected{stroke-dasharray:5 4}
+.line{fill:none;stroke:currentColor;stroke-width:1.8;stroke-linejoin:round}.expected{stroke-dasharray:5 4}.dotted{stroke-dasharray:1.5 2.5}
 .mark{fill:currentColor;stroke:currentColor}.sure{stroke:currentColor;stroke-width:3;opacity:.35}.band{fill:currentColor;opacity:.15}
 .s0{color:var(--s0)}.s1{color:var(--s1)}.s2{color:var(--s2)}.s3{color:var(--s3)}.s4{color:var(--s4)}.s5{color:var(--s5)}.s6{color:var(--s6)}.s7{color:var(--s7)}
 .good{fill:var(--good)}.bad{fill:var(--bad)}.gone{fill:var(--gone)}.faint{fill:var(--faint)}.under{fill:var(--fg)}.frame{stroke:var(--rule)}

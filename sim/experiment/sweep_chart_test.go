@@ -121,3 +121,28 @@ func TestLabelsOfAnOverviewDoNotReferToOtherRows(t *testing.T) {
 		}
 	}
 }
+
+func TestRemarksAndLabelsOfASweepAreTrue(t *testing.T) {
+	results := runSweep(t, `{"scenario": "crash", "seeds": "1..2", "for": ["2m", "10m"], "nodes": 8}`)
+	overview, _, err := Summarize(bytes.NewReader(results))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range overview.Charts {
+		points := c.Series[0].Points
+		isConstant := len(points) == 2 && chart.Number(points[0].Y) == chart.Number(points[1].Y)
+		if strings.Contains(c.Note, "same at all points") != isConstant {
+			t.Errorf("chart %q has the points %v and the note %q", c.Title, points, c.Note)
+		}
+		if c.Y.Label == "mean" && c.Y.Unit == "" {
+			t.Errorf("the axis of chart %q does not say what it shows", c.Title)
+		}
+	}
+	titles := make(map[string]bool)
+	for _, table := range overview.Tables {
+		if titles[table.Title] || table.Title == "Continued" {
+			t.Errorf("the title %q does not identify its table", table.Title)
+		}
+		titles[table.Title] = true
+	}
+}

@@ -33,6 +33,7 @@ type timeline struct {
 	step         time.Duration
 	viewers      []int
 	struck       []bool // by initial host: a fault has affected it, or it went down
+	cutOff       int    // a partition now separates this many of the first hosts
 	observations []observation
 	over         bool
 }
@@ -60,6 +61,13 @@ func (p *Params) watch(w *sim.World) *timeline {
 	t := &timeline{world: w, params: p, begin: w.Now(), step: intervalFirst, viewers: spread(w.Hosts(), viewersMax), struck: make([]bool, w.Hosts())}
 	t.again()
 	return t
+}
+
+// noteCutOff marks the first hosts as cut off from now on; 0 ends that. t may be nil.
+func (t *timeline) noteCutOff(hosts int) {
+	if t != nil {
+		t.cutOff = hosts
+	}
 }
 
 // spread returns up to limit evenly spaced numbers below n.
@@ -107,7 +115,7 @@ func (t *timeline) observe() {
 		if viewers[i] { // a host's view of itself does not count
 			others, count = others-1, count-1
 		}
-		l.hosts[i] = hostState{aliveLevel(count, others), !w.Up(i) || t.params.schedule.faulty(i)}
+		l.hosts[i] = hostState{aliveLevel(count, others), !w.Up(i) || t.params.schedule.faulty(i) || i < t.cutOff}
 		t.struck[i] = t.struck[i] || t.params.schedule.affected(i) || (w.Started(i) && !w.Up(i))
 	}
 	t.keep(l)

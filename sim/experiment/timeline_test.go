@@ -76,3 +76,13 @@ func TestAffectedMembersGetRowsFirst(t *testing.T) {
 	testutil.Want(t, "rows", len(r.Bands[0].Rows), rowsMax)
 	testutil.Want(t, "rows with a fault", marked, 10)
 }
+
+func TestPartitionIsMarkedOnItsSmallerSide(t *testing.T) {
+	r := runWithCharts(t, partitionScenario, "nodes", "5", "for", "20s")
+	for i, row := range r.Bands[0].Rows {
+		isMarked := len(row.Marks) == 1 && row.Marks[0].From < 1 && row.Marks[0].To >= 20 && row.Marks[0].To < 21
+		if isMarked != (i < 2) {
+			t.Errorf("%s has the marks %v", row.Name, row.Marks)
+		}
+	}
+}

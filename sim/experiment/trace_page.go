@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"regexp"
 	"strings"
 
 	"serf/sim"
@@ -29,7 +30,7 @@ type TracePage struct {
 }
 
 // traceData is the JSON in the page. Changes have the form [time, observer, member, state, cause,
-// sender], and events [time, event, hosts, fault]. Names, states and causes are numbers.
+// sender], and events [time, event, hosts, fault, seconds]. Names, states and causes are numbers.
 type traceData struct {
 	Setting string   `json:"setting"`
 	Command string   `json:"command"`
@@ -38,7 +39,7 @@ type traceData struct {
 	States  []string `json:"states"`
 	Causes  []string `json:"causes"`
 	Changes [][6]any `json:"changes"`
-	Events  [][4]any `json:"events"`
+	Events  [][5]any `json:"events"`
 }
 
 // number returns the index of text in the list, and appends it if it is new.
@@ -56,6 +57,15 @@ func (p *TracePage) number(list *[]string, kind int, text string) int {
 
 func (p *TracePage) name(text string) int { return p.number(&p.data.Names, 0, text) }
 
+var faultHosts = regexp.MustCompile(` hosts \[.*?\]`)
+
+// faultText returns the description of a fault without the numbers of its hosts, because the page
+// has their names.
+func faultText(fault string) string {
+	fault = strings.Replace(faultHosts.ReplaceAllString(fault, ""), "for "+sim.Forever.String(), "for good", 1)
+	return strings.Join(strings.Fields(strings.Replace(fault, " to [", " to hosts [", 1)), " ")
+}
+
 // Add adds a change. It is a callback for Params.Trace.
 func (p *TracePage) Add(c *sim.Change) {
 	d := &p.data
@@ -65,7 +75,7 @@ func (p *TracePage) Add(c *sim.Change) {
 		for i, name := range c.Hosts {
 			hosts[i] = p.name(name)
 		}
-		d.Events = append(d.Events, [4]any{c.At, c.Event, hosts, c.Fault})
+		d.Events = append(d.Events, [5]any{c.At, c.Event, hosts, faultText(c.Fault), c.For})
 		return
 	}
 	if len(d.Changes) == traceChangesMax {

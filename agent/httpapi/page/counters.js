@@ -1,28 +1,6 @@
-// This module says what a growing error counter means. A counter that is not named here, such as
-// streams_bad, has its cause on other hosts or in the network.
+// This module says what a growing error counter means.
 
 const recently = 60000;
-
-// ownErrors count work that this agent has lost or rejected, because it or its host cannot keep up.
-const ownErrors = new Set([
-  'application_states_dropped',
-  'commands_refused',
-  'dials_refused',
-  'event_queue_dropped',
-  'events_held_dropped',
-  'events_refused',
-  'events_unsent',
-  'handler_events_dropped',
-  'intent_queue_dropped',
-  'log_lines_lost',
-  'members_full',
-  'packets_dropped',
-  'packets_unsent',
-  'queries_forgotten',
-  'queries_refused',
-  'query_queue_dropped',
-  'streams_refused',
-]);
 
 // routine counters grow with ordinary failures of other members, or with work that loses nothing.
 const routine = new Set([
@@ -48,4 +26,4 @@ const texts = {
 export const growingCounters = (times) =>
   [...times]
     .filter(([counter, time]) => Date.now() - time < recently && !routine.has(counter))
-    .map(([counter]) => ({ counter, text: texts[counter] ?? counter.replaceAll('_', ' '), isOwn: ownErrors.has(counter) }));
+    .map(([counter]) => ({ counter, text: texts[counter] ?? counter.replaceAll('_', ' ') }));

@@ -53,6 +53,9 @@ export function installOutcome(m, earlier) {
     const key = JSON.stringify([m.name, service]);
     if (after === unfinished) {
       if (before !== unfinished) earlier.set(key, before);
+      const failed = m.tags[`reverting_${service}`];
+      if (failed && failed !== m.previous.tags[`reverting_${service}`])
+        return { service, look: 'bad', text: `failed to install ${service} ${failed}` };
       const hasEnded = `deploying_${service}` in m.previous.tags && !(`deploying_${service}` in m.tags);
       // Each install serves for a while before it succeeds, so this is not yet a failure.
       if (hasEnded) return { service, isOpen: true, look: 'warn', text: `has not finished installing ${service}` };

@@ -10,6 +10,7 @@
 //	drain_NAME=REASON       an operator asks for a drain
 //	deploying_NAME=HANDLER  a run or a release has drained the service
 //	release_NAME=VERSION    the version that "serf release" has installed
+//	reverting_NAME=VERSION  the version that has failed, while the server reverts
 //	lists_NAME=FILE         a load balancer confirms the drains of releases for its list in FILE
 //
 // Only a port makes a service, because users have tags such as down_reason=none. A port is a
@@ -31,6 +32,7 @@ const (
 	drainPrefix   = "drain_"
 	deployPrefix  = "deploying_"
 	versionPrefix = "release_"
+	revertPrefix  = "reverting_"
 	listsPrefix   = "lists_"
 )
 
@@ -58,6 +60,9 @@ func (n Name) DeployKey() string { return deployPrefix + string(n) }
 
 // VersionKey returns release_NAME.
 func (n Name) VersionKey() string { return versionPrefix + string(n) }
+
+// RevertKey returns reverting_NAME.
+func (n Name) RevertKey() string { return revertPrefix + string(n) }
 
 // ListsKey returns lists_NAME.
 func (n Name) ListsKey() string { return listsPrefix + string(n) }

@@ -376,20 +376,8 @@ func TestJoinAddresses(t *testing.T) {
 			a.Host.Filter("in udp dport 5353 drop", "out udp dport 5353 drop")
 			a.MustStart(w)
 			w.diagnose(a, "^fail cluster: this agent has not joined.* => .*5353/UDP")
-		},
-		"discovery-replies-blocked": func(w *world) {
-			start := func() agent {
-				a := w.Add(process.Ours, "-discover=prod", "-log-level=debug")
-				a.Host.Filter("in iif lo accept", "in meta l4proto { icmp, igmp, ipv6-icmp } accept", "in ct state established,related accept",
-					"in tcp dport 7946 accept", "in udp dport { 7946, 5353 } accept", "in drop")
-				a.MustStart(w)
-				return a
-			}
-			start()
-			a := start()
-			a.AwaitLog(w, "No new hosts found (0 responded)")
-			w.diagnose(a, "^fail cluster: this agent has not joined.* => .*replies from source port 5353")
-			a.Host.Nft("insert rule inet faults in udp sport 5353 udp dport 32768-60999 accept")
+			a.Host.Nft("insert rule inet faults in udp dport 5353 accept")
+			a.Host.Nft("insert rule inet faults out udp dport 5353 accept")
 			a.Kill() // the next poll can be a minute away
 			a.MustStart(w)
 			w.cured(a, "-quick")

@@ -155,6 +155,64 @@ func startWithBridges(t *testing.T, prefix string, bridges int, args ...string) 
 	return all
 }
 
+// sharing opens a port that other programs can open too, as Avahi does.
+var sharing = net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
+	var err error
+	controlErr := c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1) })
+	return errors.Join(controlErr, err)
+}}
+
+// firewalledHost returns a host that accepts only the ports that the manual names.
+func firewalledHost(l *process.Network) *process.Host {
+	h := l.NewHost()
+	h.IP("route add 224.0.0.0/4 dev eth0") // with -iface Debian's serf crashes
+	h.Filter("in iif lo accept", "in meta l4proto { icmp, igmp, ipv6-icmp } accept", "in ct state established,related accept",
+		"in tcp dport 7946 accept", "in udp dport { 7946, 5353 } accept", "in drop")
+	return h
+}
+
+// TestDiscoveryWorksBehindAFirewall starts an agent after the polls of another one, so that only the
+// new agent can find the other soon.
+func TestDiscoveryWorksBehindAFirewall(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		first    side
+		args     []string // of the new agent
+		hasAvahi bool
+	}{
+		"IPv4":           {ours, []string{"-mdns-disable-ipv6"}, false},
+		"IPv6":           {ours, []string{"-mdns-disable-ipv4"}, false},
+		"with Avahi":     {ours, nil, true},
+		"HashiCorp Serf": {theirs, nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := process.NewNetwork(t)
+			h1, h2 := firewalledHost(l), firewalledHost(l)
+			for _, network := range []string{"udp4", "udp6"} {
+				if tt.hasAvahi {
+					var other net.PacketConn
+					mustSucceed(t, h2.Do(func() (err error) {
+						other, err = sharing.ListenPacket(t.Context(), network, ":5353")
+						return err
+					}))
+					defer other.Close()
+				}
+			}
+			n1 := startOn(t, tt.first, h1, "n1", 7946, "-discover=x", "-bind="+h1.Addr)
+			eventually(t, "n1 has polled", func() error {
+				if log := n1.Log(); strings.Count(log, "No new hosts found") < 2 && !strings.Contains(log, "agent.mdns: Joined 1 hosts") {
+					return fmt.Errorf("log:\n%s", log)
+				}
+				return nil
+			})
+			n2 := startOn(t, ours, h2, "n2", 7946, append([]string{"-discover=x", "-bind=" + h2.Addr}, tt.args...)...)
+			n2.AwaitLog(t, "agent.mdns: Joined 1 hosts")
+			awaitMembers(t, []*agent{n1, n2}, map[string]string{"n1": "alive", "n2": "alive"})
+		})
+	}
+}
+
 // TestDiscoveryLeavesUnicastPacketsToOthers starts two agents on hosts with a program such as
 // Avahi, which listens on all addresses.
 func TestDiscoveryLeavesUnicastPacketsToOthers(t *testing.T) {
@@ -167,11 +225,7 @@ func TestDiscoveryLeavesUnicastPacketsToOthers(t *testing.T) {
 			h.IP("addr add fd91::1/64 dev eth0")
 			var other, sender net.PacketConn
 			mustSucceed(t, h.Do(func() (err error) {
-				shared := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-					var err error
-					return errors.Join(c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1) }), err)
-				}}
-				if other, err = shared.ListenPacket(t.Context(), network, ":5353"); err == nil {
+				if other, err = sharing.ListenPacket(t.Context(), network, ":5353"); err == nil {
 					sender, err = net.ListenPacket(network, ":0")
 				}
 				return err

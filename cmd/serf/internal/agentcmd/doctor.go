@@ -61,7 +61,7 @@ func (a *agentProcess) newDoctor() *doctor.Doctor {
 	if a.rpcAddr.Network() == "unix" {
 		cfg.RPCAddr = a.config.RPCAddr
 	}
-	cfg.MemberFindings, cfg.LocalFindings = a.memberFindings, a.localFindings
+	cfg.MemberFindings, cfg.LocalFindings = a.memberFindings, a.verdictFindings
 	a.applied.Store(new(a.config))
 	cfg.Validate = func() []doctor.Check {
 		loaded, problems := a.source.examine(a.command, os.Geteuid())

@@ -66,6 +66,10 @@ func TestDoctorReportsHandlers(t *testing.T) {
 	checkFinding(t, handlerChecks(blocking, now), "user:deploy has been running for 10s; events that wait: 3")
 }
 
+func TestEarlierDropsDoNotCountForTheVerdict(t *testing.T) {
+	checkFinding(t, currentHandlerChecks([]handler.Status{{Dropped: 3}}, time.Now()), "")
+}
+
 func TestDoctorReportsServicesThatAreDown(t *testing.T) {
 	for _, c := range []struct {
 		status check.Status

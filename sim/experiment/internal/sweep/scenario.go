@@ -41,6 +41,14 @@ func (s Statistic) label() string {
 	return "mean"
 }
 
+// axisLabel names the statistic at an axis with a unit. Figures without a unit are counts.
+func (s Statistic) axisLabel(unit string) string {
+	if unit == "" && s != NineInTen {
+		return "count, mean of the seeds"
+	}
+	return s.label()
+}
+
 // Parameter is a parameter of all scenarios.
 type Parameter struct {
 	Name     string

@@ -58,10 +58,11 @@ func (s *Sweep) tables(found []*summary) (tables []report.Table, notes []string)
 	if incomplete > 0 {
 		notes = append(notes, fmt.Sprintf("%d of %d combinations lack the results of some seeds.", incomplete, len(found)))
 	}
-	for part := range slices.Chunk(columns, tableFigures) {
-		title := "Continued"
-		if len(tables) == 0 {
-			title = "Figures by combination, with their 95 % intervals"
+	parts := slices.Collect(slices.Chunk(columns, tableFigures))
+	for i, part := range parts {
+		title := "Figures by combination, with their 95 % intervals"
+		if len(parts) > 1 {
+			title += fmt.Sprintf(" (%d of %d)", i+1, len(parts))
 		}
 		tables = append(tables, s.table(title, rows, part))
 	}
