@@ -33,7 +33,8 @@ var substitutes = []struct{ names, advice string }{
 	{"timestamp", "omit it, because each execution would change the file"},
 	{".NodeAddress .ServiceAddress", "use .Address"},
 	{".Name", "only servers and services have it; a member has .Node"},
-	{".Status .Checks", "omit it; service lists the servers that should get requests, and members also lists failed ones"},
+	{".Status .Checks", "omit it, because service lists only the servers that should get requests; with members, use .Failed"},
+	{".Local .Failed", "only the elements of members have it"},
 	{".Weights", `use .Number "weight" 1`},
 }
 

@@ -199,8 +199,8 @@ func TestBalancersEndWithTheLastList(t *testing.T) {
 	}
 }
 
-// play draws changes, slow loads and restarts of either side. A slow load outlasts the wait for a
-// new child about half of the time.
+// play draws changes, typos, slow loads and restarts of either side. A slow load outlasts the wait
+// for a new child about half of the time.
 func (b *balancer) play(r *rand.Rand) {
 	const childTimeout = 30 * moment
 	b.timing.childTimeout = childTimeout
@@ -209,8 +209,11 @@ func (b *balancer) play(r *rand.Rand) {
 		w := []*web{&b.a, &b.b}[r.IntN(2)]
 		w.isDrained.Store(!w.isDrained.Load())
 	}
+	good, err := os.ReadFile(b.options.Template)
+	testutil.Require(b.t, err)
 	stop := b.start()
-	for range 3 {
+	for round := range 3 {
+		hasTypo := false
 		for range 1 + r.IntN(5) {
 			switch r.IntN(8) {
 			case 0, 1, 2:
@@ -219,12 +222,25 @@ func (b *balancer) play(r *rand.Rand) {
 				stop()
 				stop = b.start()
 			case 5:
-				b.restart()
+				if !hasTypo { // otherwise the program could start during a retry
+					b.restart()
+				}
+			case 6:
+				hasTypo = true
+				b.edit(withTypo(good))
 			}
 			change()
 			time.Sleep(upTo(childTimeout / 2))
 		}
 		b.delayLoads(upTo(childTimeout))
+		if hasTypo {
+			mark := fmt.Sprintln("# fixed in round", round)
+			b.edit(string(good) + mark)
+			testutil.Eventually(b.t, "the file has the fix", func() bool {
+				content, _ := os.ReadFile(b.options.Out)
+				return strings.Contains(string(content), mark)
+			})
+		}
 		b.awaitLastList()
 	}
 }
@@ -237,6 +253,50 @@ func (b *balancer) restart() {
 	testutil.Require(b.t, syscall.Flock(int(job.Fd()), syscall.LOCK_EX))
 	b.halt()
 	b.launch()
+}
+
+func withTypo(template []byte) string {
+	return strings.Replace(string(template), "{{.HostPort}}", "{{.HostPort}} typo", 1)
+}
+
+// awaitRestoration waits until the file is known to be rejected, and has no typo.
+func (b *balancer) awaitRestoration() {
+	b.t.Helper()
+	b.awaitStatus(isRestored)
+	testutil.Eventually(b.t, "the file has no typo", func() bool {
+		content, _ := os.ReadFile(b.options.Out)
+		return !strings.Contains(string(content), "typo")
+	})
+}
+
+func TestBalancersStartAfterATypoAndAReboot(t *testing.T) {
+	for name, p := range programs {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBalancer(t, p)
+			b.timing.childTimeout = 200 * moment
+			good, err := os.ReadFile(b.options.Template)
+			testutil.Require(t, err)
+			stop := b.start()
+			b.awaitLastList()
+			b.edit(withTypo(good))
+			b.awaitRestoration()
+			b.a.isDrained.Store(true)
+			b.awaitLog("(http: 2)")
+			stop()
+			b.halt()
+
+			b.start()
+			if !strings.Contains(p.reload, "-sf") { // otherwise the reload command starts the program
+				b.awaitStatus("the template was rejected earlier")
+				b.restart()
+			}
+			b.awaitRestoration()
+			testutil.Eventually(t, "the program serves the old list", func() bool { return b.served() == "a b c " })
+			b.edit(string(good))
+			b.awaitLastList()
+		})
+	}
 }
 
 func TestHAProxyWithoutAMasterIsReloadedOncePerChange(t *testing.T) {

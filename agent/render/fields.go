@@ -15,15 +15,34 @@ import (
 // This file has all that a template can learn about a member. None of it can contain a space, a
 // quotation mark or a line break.
 
-// fieldNames are the fields and methods of a server.
-var fieldNames = []string{"Node", "Address", "Port", "HostPort", "Name", "ID", "Tag", "Number", "Network", "Base64"}
+// fieldNames are the fields and methods of a server or a host.
+var fieldNames = []string{
+	"Node", "Address", "Port", "HostPort", "Name", "ID", "Tag", "Number", "Network", "Base64",
+	"Local", "Failed",
+}
 
-// member is an element of the template function "members".
+// member has what a host and a server have in common.
 type member struct {
 	Node, Address string
 	// tag returns the value of a tag if it is valid, or "". It is a function, because printf would
 	// show the raw text in a map.
 	tag func(key string, isValid func(string) bool) string
+}
+
+// host is an element of the template function "members".
+type host struct {
+	member
+	Failed              bool
+	isLocal, knowsLocal bool
+}
+
+// Local reports whether h is the member of the local agent. A state that an earlier version has
+// stored does not say which one that is, so the template must then wait for the agent.
+func (h host) Local() (bool, error) {
+	if !h.knowsLocal {
+		return false, unknownList("the agent has not told its name yet")
+	}
+	return h.isLocal, nil
 }
 
 // server is an element of the template function "service".

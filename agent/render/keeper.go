@@ -46,10 +46,11 @@ type keeper struct {
 
 func newKeeper(o Options, t timing, r *renderer, first reading) *keeper {
 	path, _ := filepath.Abs(o.Out)
+	reloader := newReloader(o, t)
 	return &keeper{
 		renderer: r, options: o, timing: t, reading: first, isOutdated: true,
-		checker: newChecker(r.checks, t), reloader: newReloader(o, t),
-		output:    output{path: o.Out, timing: t},
+		checker: newChecker(r.checks, t), reloader: reloader,
+		output:    output{file: reloader.file, timing: t},
 		publisher: newPublisher(cmp.Or(path, o.Out), t), executor: newExecutor(), trial: newExecutor(),
 		readings: make(chan reading, 1), edits: make(chan edit),
 	}
@@ -111,6 +112,9 @@ func (k *keeper) load() {
 	k.output.rights = k.state.Rights
 	out, err := os.Stat(k.options.Out)
 	k.hadFile = err == nil && out.Size() > 0
+	if k.options.Reload != "" {
+		k.output.file.open(k.state, k.layout.source)
+	}
 }
 
 // await takes input until the next step is due.
@@ -178,6 +182,8 @@ func (k *keeper) judgeCandidate(e execution) {
 		k.adopt(e.layout)
 		// The page of the trial may have a server that has been removed since it began.
 		k.page, k.err, k.output.current = nil, nil, nil
+		// The program may be stopped by now, and need the new text in order to start.
+		k.output.file.setCause(causeUnknown)
 	}
 }
 
@@ -185,6 +191,9 @@ func (k *keeper) reportReload(r reloadResult) {
 	k.log.set("reload", levelErr, wrap(explainHidden(r.err, k.options.Out), "cannot reload"))
 	if r.err == nil {
 		k.drains.loaded = r.request
+	}
+	if rejected := k.output.file.rejection(k.layout.source); !reflect.DeepEqual(rejected, k.state.Rejected) {
+		k.state.Rejected, k.isUnsaved = rejected, true
 	}
 	// After another write, the program does not have the list that the log has shown last.
 	if r.err == nil && k.reloader.isLatest(r) {

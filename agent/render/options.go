@@ -7,7 +7,8 @@
 //
 // One goroutine owns the lists and writes the files. Requests to the agent, checks, templates, the
 // reload command, the log and the status have their own goroutines, so that none of them delays the
-// removal of a server. If a disk hangs that goroutine, the others report it.
+// removal of a server. If a disk hangs that goroutine, the others report it. After a failed reload,
+// the goroutine of the reload command also writes the file; see liveFile.
 package render
 
 import (
@@ -27,6 +28,8 @@ import (
 type Options struct {
 	// Template, Out, Reload and PIDFile are the values of the flags with these names.
 	Template, Out, Reload, PIDFile string
+	// Sample makes Run print the text for sample servers. It then ignores Out, Reload and PIDFile.
+	Sample bool
 	// Checks are the values of -check.
 	Checks []string
 	// Tags has the regular expressions that the tags of members must match.
@@ -58,6 +61,7 @@ type timing struct {
 	childTimeout           time.Duration // for the new process of a load, also of the operator's
 	backoffMin, backoffMax time.Duration // after a failed reload
 	rejectedMax            time.Duration // backoffMax after a load that HAProxy has rejected
+	boot                   time.Duration // for the program to start, if the template was rejected
 	remind                 time.Duration // between log lines about a lasting problem
 	store                  time.Duration // between writes of a state in which only times change
 }
@@ -70,7 +74,7 @@ var defaultTiming = timing{
 	templateTimeout: 10 * time.Second, hung: 20 * time.Second,
 	reloadTimeout: 30 * time.Second, childTimeout: 10 * time.Second,
 	backoffMin: 2 * time.Second, backoffMax: 10 * time.Second, rejectedMax: 5 * time.Minute,
-	remind: time.Minute, store: 5 * time.Minute,
+	boot: 2 * time.Minute, remind: time.Minute, store: 5 * time.Minute,
 }
 
 // validate checks the paths, and the flags that depend on each other.

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"bytes"
 	"cmp"
 	"io/fs"
 	"maps"
@@ -13,7 +12,7 @@ import (
 // output is the rendered file. It delays writes, so that a server that flaps does not cause a
 // reload each time.
 type output struct {
-	path   string
+	file   *liveFile
 	timing timing
 
 	current    *page     // what the file has; nil at the start, and after a new template
@@ -27,25 +26,22 @@ type output struct {
 	rights *file.Rights // of the file when it last existed; nil if they are not known
 }
 
-// replaceFile is replaced by tests, to simulate a full disk.
-var replaceFile = file.ReplaceShared
-
 // update writes p if that is due, and reports whether the file needs a reload.
 func (o *output) update(now time.Time, p *page) (changed bool) {
 	if !o.isDue(now, p) {
 		return false
 	}
-	o.comparedAt, o.err = now, nil
-	o.wasEdited = o.delivered != nil && !o.contains(o.delivered.text)
+	o.comparedAt = now
+	o.wasEdited = o.delivered != nil && !o.file.contains(o.delivered.text)
 	changed = o.wasEdited // the other program may have written the right text, but not reloaded it
-	o.wasWritten = !o.contains(p.text)
+	o.wasWritten = !o.file.contains(p.text)
 	o.noteRights()
+	o.err = o.file.set(p.text, o.rights, newMode(p))
 	if o.wasWritten {
 		o.writtenAt = now
-		o.err = replaceFile(o.path, p.text, o.rights, newMode(p))
 		o.noteRights()
 		// An error can follow the replacement, when the directory is synced.
-		changed = o.err == nil || o.contains(p.text)
+		changed = o.err == nil || o.file.contains(p.text)
 	}
 	if o.err == nil {
 		o.current = p
@@ -56,7 +52,7 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 	return changed
 }
 
-func (o *output) noteRights() { o.rights = cmp.Or(file.RightsOf(o.path), o.rights) }
+func (o *output) noteRights() { o.rights = cmp.Or(file.RightsOf(o.file.path), o.rights) }
 
 // privateRights returns the rights of the file, or nil if they are not known or all users can read
 // it.
@@ -88,9 +84,4 @@ func (o *output) isDue(now time.Time, p *page) bool {
 		return now.Sub(o.comparedAt) >= o.timing.addition
 	}
 	return age >= o.timing.addition || p.removes(o.current) || p.relieves(o.current) || !maps.Equal(p.values, o.current.values)
-}
-
-func (o *output) contains(text []byte) bool {
-	content, err := file.Read(o.path, textBytesMax)
-	return err == nil && bytes.Equal(content, text)
 }

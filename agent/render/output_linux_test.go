@@ -31,7 +31,7 @@ func TestOnlyNewFilesGetTheDefaultMode(t *testing.T) {
 	defer syscall.Umask(syscall.Umask(0o077))
 	path := filepath.Join(t.TempDir(), "out")
 	for _, want := range []os.FileMode{0o644, 0o640} {
-		(&output{path: path}).update(time.Now(), &page{text: []byte(want.String())})
+		(&output{file: &liveFile{path: path}}).update(time.Now(), &page{text: []byte(want.String())})
 		info, err := os.Stat(path)
 		testutil.Require(t, err)
 		testutil.Want(t, "mode", info.Mode(), want)

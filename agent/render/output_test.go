@@ -20,7 +20,7 @@ func pageOf(letters string) *page {
 }
 
 func TestWritesArePaced(t *testing.T) {
-	o, start := output{path: filepath.Join(t.TempDir(), "out"), timing: defaultTiming}, time.Now()
+	o, start := output{file: &liveFile{path: filepath.Join(t.TempDir(), "out")}, timing: defaultTiming}, time.Now()
 	for _, tt := range []struct {
 		second     time.Duration
 		list, want string
@@ -32,26 +32,26 @@ func TestWritesArePaced(t *testing.T) {
 		{60, "bcd", "bcd"}, {60, "cd", "cd"}, // after a quiet period
 		{62, "c", "c"}, {64, "bc", "c"}, {65, "abc", "abc"}, // most servers return
 	} {
-		old, _ := os.ReadFile(o.path)
+		old, _ := os.ReadFile(o.file.path)
 		changed := o.update(start.Add(tt.second*time.Second), pageOf(tt.list))
-		wantFile(t, o.path, tt.want)
+		wantFile(t, o.file.path, tt.want)
 		testutil.Want(t, "changed", changed, string(old) != tt.want)
 	}
 }
 
 func TestOverwrittenFileIsRestored(t *testing.T) {
-	o, p := output{path: filepath.Join(t.TempDir(), "out"), timing: defaultTiming}, pageOf("ab")
+	o, p := output{file: &liveFile{path: filepath.Join(t.TempDir(), "out")}, timing: defaultTiming}, pageOf("ab")
 	o.update(time.Now(), p)
-	testutil.WriteFile(t, o.path, "other")
+	testutil.WriteFile(t, o.file.path, "other")
 	testutil.Want(t, "changed", o.update(time.Now().Add(defaultTiming.addition), p), true)
-	wantFile(t, o.path, "ab")
+	wantFile(t, o.file.path, "ab")
 }
 
 // An operator redirects the output of a single run to the file, which reloads nothing.
 func TestTextWrittenByAnotherProgramNeedsAReload(t *testing.T) {
-	o := output{path: filepath.Join(t.TempDir(), "out")}
+	o := output{file: &liveFile{path: filepath.Join(t.TempDir(), "out")}}
 	o.update(time.Now(), pageOf("a"))
-	testutil.WriteFile(t, o.path, "ab")
+	testutil.WriteFile(t, o.file.path, "ab")
 	testutil.Want(t, "changed", o.update(time.Now(), pageOf("ab")), true)
 	testutil.Want(t, "changed again", o.update(time.Now(), pageOf("ab")), false)
 }

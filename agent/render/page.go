@@ -43,6 +43,10 @@ type list struct {
 	// mayBeInFile reports that the file exists, and that the state does not say which lists it has.
 	mayBeInFile bool
 	values      map[string]string // only for valuesKey; nil until they are known
+
+	// Only the list of members has these. self is empty if it is unknown.
+	self   string
+	failed map[string]bool
 }
 
 func (l list) equal(other list) bool {
@@ -51,6 +55,7 @@ func (l list) equal(other list) bool {
 	}
 	return l.isReady == other.isReady && l.isKept == other.isKept && l.isInFile == other.isInFile &&
 		l.mayBeInFile == other.mayBeInFile && (l.values == nil) == (other.values == nil) && maps.Equal(l.values, other.values) &&
+		l.self == other.self && maps.Equal(l.failed, other.failed) &&
 		slices.EqualFunc(l.servers, other.servers, isSame) && slices.EqualFunc(l.awaited, other.awaited, isSame)
 }
 
@@ -238,7 +243,7 @@ func (p *page) services() (services []service, _ error) {
 	return services, nil
 }
 
-func (p *page) members() (members []member, _ error) {
+func (p *page) members() (members []host, _ error) {
 	l := p.input[membersKey]
 	if !l.isReady {
 		return nil, errNoView
@@ -246,8 +251,9 @@ func (p *page) members() (members []member, _ error) {
 	if _, isKnown := p.used[membersKey]; !isKnown {
 		p.used[membersKey] = p.use(membersKey, l.servers)
 	}
-	for _, s := range p.used[membersKey] {
-		members = append(members, s.member)
+	for i, s := range p.used[membersKey] {
+		name := l.servers[i].Name
+		members = append(members, host{member: s.member, Failed: l.failed[name], isLocal: name == l.self, knowsLocal: l.self != ""})
 	}
 	return members, nil
 }

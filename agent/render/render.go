@@ -40,6 +40,9 @@ func Run(ctx context.Context, o Options) error {
 }
 
 func run(ctx context.Context, o Options, t timing) error {
+	if o.Sample {
+		return printSample(ctx, o, t)
+	}
 	if o.Out != "" {
 		log := newLogQueue(o.Stderr)
 		defer log.close()
@@ -95,6 +98,22 @@ func run(ctx context.Context, o Options, t timing) error {
 		return r.err
 	}
 	_, err = o.Stdout.Write(r.page.text)
+	return err
+}
+
+// printSample prints the text without an agent, so that a load balancer can test it before a
+// service has its first server.
+func printSample(ctx context.Context, o Options, t timing) error {
+	o.Out = ""
+	r, err := newRenderer(ctx, o, t)
+	if err != nil {
+		return err
+	}
+	p, err := r.layout.fill(ctx, sampleLists(r.checks, sampleServers))
+	if err != nil {
+		return err
+	}
+	_, err = o.Stdout.Write(p.text)
 	return err
 }
 
@@ -191,7 +210,8 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 	if withMembers {
 		result := r.state.Hosts.Update(now, v)
 		addChanges(membersKey, result)
-		d.input[membersKey] = list{servers: result.Listed, isReady: r.state.Hosts.Ready}
+		hosts := &r.state.Hosts
+		d.input[membersKey] = list{servers: result.Listed, isReady: hosts.Ready, self: hosts.Self, failed: hosts.Failed()}
 	} else {
 		r.state.Hosts = serverlist.Hosts{}
 	}

@@ -34,6 +34,8 @@ type state struct {
 	Rights *file.Rights `json:",omitempty"`
 	// Values are the texts of the shared values. They are nil unless a template uses them.
 	Values map[string]string `json:",omitzero"`
+	// Rejected is set while the program rejects the text of the template.
+	Rejected *rejection `json:",omitempty"`
 }
 
 func newState(c checks, tags map[string]string) *state {
@@ -62,7 +64,7 @@ func (s *state) decode(content []byte) error {
 	if err := json.Unmarshal(content, &stored); err != nil {
 		return err
 	}
-	s.Rights, s.Values = stored.Rights, stored.Values // they do not depend on the servers
+	s.Rights, s.Values, s.Rejected = stored.Rights, stored.Values, stored.Rejected // they do not depend on the servers
 	isValid := stored.Hosts.Valid()
 	for _, l := range stored.Services {
 		isValid = isValid && l != nil && l.Valid()

@@ -5,6 +5,7 @@ import (
 	"io"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,6 +89,7 @@ func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
 	}
 	wantFile(t, dir+"out", textOf(dir+"template"))
 	examples, _ := filepath.Glob("../../cmd/serf/dist/render/*.tmpl")
+	examples = slices.DeleteFunc(examples, func(path string) bool { return filepath.Base(path) == "wireguard.tmpl" }) // it is newer
 	testutil.Want(t, "examples", len(examples), 7)
 	// An upgrade gives sites that use the examples directly this line, and no other change.
 	added := regexp.MustCompile(`(?m)^  timeout check .*\n`)

@@ -179,7 +179,8 @@ func hasSpacingOf(text string, space rune) bool {
 func (s *survey) mistakeIn(n parse.Node, c checks) error {
 	hasServices := s.functions["service"] || s.functions["services"]
 	for _, field := range fieldsOf(n) {
-		if !slices.Contains(fieldNames, field) || (field == "Name" && !hasServices) {
+		needsMembers := field == "Local" || field == "Failed"
+		if !slices.Contains(fieldNames, field) || (field == "Name" && !hasServices) || (needsMembers && !s.functions["members"]) {
 			return unknownField(field)
 		}
 	}

@@ -56,6 +56,25 @@ func TestRejectedLoadWaitsForAListOrTheOperator(t *testing.T) {
 	}
 }
 
+// Each load with the taken port closes the other ports for 2 s.
+func TestReloadOfTheGoodTextIsNotTakenForARepair(t *testing.T) {
+	t.Parallel()
+	b := newBalancer(t, programs["HAProxy without a master"])
+	b.timing.backoffMin, b.timing.rejectedMax = time.Hour, time.Hour
+	r := b.serveReloads()
+	r.file.open(new(state), "")
+	good := r.file.read()
+	b.takePort()
+	testutil.Require(t, r.file.set(r.file.read().text, nil, 0o600))
+	r.request()
+	wantError(t, (<-r.results).err, "a port that is taken")
+	wantError(t, (<-r.results).err, isRestored)
+	for range 50 {
+		time.Sleep(moment)
+		wantFile(t, b.options.Out, string(good.text))
+	}
+}
+
 // reloadByHand runs the reload command of an operator, and waits until r has noticed that.
 func (b *balancer) reloadByHand(r *reloader, command string) {
 	operator := exec.Command("sh", "-c", command+" >>log 2>&1")

@@ -138,6 +138,7 @@ func sampleLists(c checks, servers byte) lists {
 		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i + 1}), 80)
 		sample.servers = append(sample.servers, serverlist.Server{Name: fmt.Sprintf("member-%02d.example.com", i), Addr: addr})
 	}
+	sample.self = sample.servers[0].Name
 	all := lists{membersKey: sample, valuesKey: {values: map[string]string{}}}
 	for service := range c {
 		all[service] = sample

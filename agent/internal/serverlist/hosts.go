@@ -18,6 +18,8 @@ type Hosts struct {
 	// Ready reports that there has been a trusted view.
 	Ready bool
 	Known map[string]host
+	// Self is the name of the local member in the last view that had one.
+	Self string `json:",omitempty"`
 }
 
 type host struct {
@@ -25,6 +27,21 @@ type host struct {
 	Seen       time.Time // when a view last had the member
 	connection int       // of that view
 	FailedAt   time.Time `json:",omitzero"` // when a view first showed its present failure
+	// IsDoubted reports that only doubtful views have shown that failure. To an agent that is cut
+	// off, all other members seem to fail.
+	IsDoubted bool `json:",omitempty"`
+}
+
+// Failed returns the names of the hosts whose present failure a trusted view has shown. A member
+// that has left is not among them, because it may be restarting.
+func (h *Hosts) Failed() map[string]bool {
+	failed := map[string]bool{}
+	for name, known := range h.Known { //order-free: fills a set
+		if !known.FailedAt.IsZero() && !known.IsDoubted {
+			failed[name] = true
+		}
+	}
+	return failed
 }
 
 // Valid reports whether decoded hosts can be used.
@@ -39,7 +56,7 @@ func (h *Hosts) Valid() bool {
 
 // Update applies a view. Only a trusted view removes members.
 func (h *Hosts) Update(now time.Time, v View) (result Result) {
-	h.Ready = h.Ready || v.Trusted
+	h.Ready, h.Self = h.Ready || v.Trusted, cmp.Or(v.Self, h.Self)
 	if h.Known == nil {
 		h.Known = map[string]host{}
 	}
@@ -87,6 +104,7 @@ func (h *Hosts) observe(now time.Time, v View, m Member) []Change {
 	next := host{Server: Server{m.Name, m.Addr, m.Tags}, Seen: now, connection: v.Connection}
 	if !m.isAlive() {
 		next.FailedAt, reason = cmp.Or(old.FailedAt, now), "it is a failed member"
+		next.IsDoubted = !v.Trusted && (old.FailedAt.IsZero() || old.IsDoubted)
 	}
 	h.Known[m.Name] = next
 	if old.Addr == next.Addr && old.FailedAt.Equal(next.FailedAt) {

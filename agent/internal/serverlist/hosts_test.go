@@ -1,6 +1,7 @@
 package serverlist
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +35,24 @@ func TestHosts(t *testing.T) {
 		for _, s := range steps {
 			got := namesOf(h.Update(start.Add(s.after), parseView(s.view)).Listed)
 			if !slices.Equal(got, strings.Fields(s.want)) {
+				t.Errorf("%s: %+v: got %q", name, s, got)
+			}
+		}
+	}
+}
+
+func TestOnlyATrustedViewMarksAHostAsFailed(t *testing.T) {
+	for name, steps := range map[string][]step{
+		"failure and return": {{view: "a,failed b c", want: "a"}, {view: "doubtful a,failed b,failed c", want: "a"}, {view: "a b c"}},
+		"restart":            {{view: "a,left b c"}, {view: "away"}, {view: "restarted a b c"}},
+		"cut off":            {{view: "doubtful a,failed b,failed c"}, {view: "doubtful a,failed b,failed c"}, {view: "a,failed b c", want: "a"}},
+		"forgotten":          {{view: "a,failed b c", want: "a"}, {view: "away", want: "a"}, {view: "restarted b c", want: "a"}},
+	} {
+		var h Hosts
+		h.Update(start, parseView("c b a"))
+		for _, s := range steps {
+			h.Update(start, parseView(s.view))
+			if got := slices.Sorted(maps.Keys(h.Failed())); !slices.Equal(got, strings.Fields(s.want)) {
 				t.Errorf("%s: %+v: got %q", name, s, got)
 			}
 		}

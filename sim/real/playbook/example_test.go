@@ -12,6 +12,17 @@ const siteFile = "/etc/nginx/sites-enabled/zz-serf.conf"
 // setUpExample takes the first three steps of the guide, and returns the output of the playbook.
 func (s *site) setUpExample(flags string) string {
 	s.t.Helper()
+	s.describeExample()
+	return s.local(s.setUpCommands() + " " + flags)
+}
+
+func (s *site) setUpCommands() string {
+	return strings.TrimSpace(s.block("ansible.md", "### 3. Set up the hosts"))
+}
+
+// describeExample takes the first two steps of the guide.
+func (s *site) describeExample() {
+	s.t.Helper()
 	s.on(strings.Join(s.hosts, " "), "systemctl disable nginx")
 	s.put("lb1", "/root/server.js", s.local(`cat "$REPO/sim/real/playbook/testdata/server.js"`))
 	s.on("lb1", `cd /root; for v in v1 v2; do echo $v >version; tar -czf /opt/$v.tar.gz server.js version; done
@@ -21,7 +32,6 @@ func (s *site) setUpExample(flags string) string {
 		` + s.block("ansible.md", "### 1. Describe the site"))
 	s.edit("https://releases.example.com", "http://lb1:81")
 	s.local(s.block("ansible.md", "### 2. Create a key"))
-	return s.local(strings.TrimSpace(s.block("ansible.md", "### 3. Set up the hosts")) + " " + flags)
 }
 
 // releaseFirstVersion takes the last step of the guide.
@@ -145,6 +155,19 @@ func TestExampleFollowsItsFiles(t *testing.T) {
 	})
 }
 
+func TestGuideRejectsATypoBeforeTheFirstRelease(t *testing.T) {
+	s := newSite(t, "lb1", "web1", "web2")
+	s.describeExample()
+	// This line has no effect while the list is empty.
+	s.editFile("nginx.tmpl", "max_fails=0;", "max_fail=0;")
+	output, err := s.command(s.setUpCommands()).CombinedOutput()
+	if err == nil {
+		t.Error("the run has succeeded")
+	}
+	s.wants(string(output), "nginx rejects the template of serf-render@nginx.service", "invalid parameter 'max_fail=0'")
+	s.on("lb1", "test ! -e "+siteFile+"; systemctl restart nginx")
+}
+
 func TestExampleSparesOtherSites(t *testing.T) {
 	s := newSite(t, "lb1", "web1", "web2", "lb2")
 	s.setUpExample("")
@@ -157,8 +180,9 @@ func TestExampleSparesOtherSites(t *testing.T) {
 	const good, bad = "client_max_body_size 100m;", "client_max_bodysize 100m;"
 	s.step("nginx rejects the template on a new load balancer", func(s *site) {
 		s.editFile("nginx.tmpl", good, bad)
-		s.keeps("lb1", func() { s.fails("", "does not take its new list", "certificates", "sudo nginx -t") })
-		s.wants(s.on("lb2", "! sudo nginx -t"), "client_max_bodysize")
+		s.keeps("lb1", func() { s.fails("", "does not take its new list", "certificates", "journalctl -u nginx") })
+		s.wants(s.on("lb2", "journalctl -u nginx"), "client_max_bodysize")
+		s.on("lb2", "systemctl stop serf-render@nginx nginx; systemctl start serf-render@nginx nginx")
 		s.editFile("nginx.tmpl", bad, good)
 		s.keepsUnits("lb1 lb2", func() { s.losesNoRequest(func() { s.play("") }) })
 		s.wantsPage("lb2", "v1")

@@ -6,6 +6,7 @@ import time
 from typing import Callable, TypeVar
 
 import host
+import sample
 import state
 import systemd
 import units
@@ -108,29 +109,32 @@ def main(inventory: Inventory, orders: Orders) -> None:
                 raise Stop(f"{name} ran before the change, but no longer runs. See systemctl "
                            f"status {name} on the host. Start it, or remove it from serf_units.")
 
-    def has_no_new_fault(running: Agent) -> None:
+    def has_no_new_fault(running: Agent) -> list[Finding]:
         units.require_steady(stored.unverified_units)
         works(running)
         findings = running.findings()
         for finding in faults(findings):
             # A new load balancer has no earlier findings to compare with.
             if is_rejected_list(finding, new_lists):
-                raise Stop("The load balancer does not take its new list, and may fail at its next "
-                           "start. If it is not running, start it. Otherwise correct the template, "
-                           "its certificates or the arguments. The reason is in the load "
-                           "balancer's log; for nginx, run sudo nginx -t on the host. "
-                           + finding.describe())
+                raise Stop("The load balancer does not take its new list. If it is not running, "
+                           "start it. Otherwise correct the template, its certificates or the "
+                           "arguments. The reason is in the load balancer's log; for nginx, see "
+                           "journalctl -u nginx on the host. " + finding.describe())
             if is_new_fault(finding, before, new_lists):
                 raise Stop("Since the change, serf doctor reports " + finding.describe())
         if lost_lists(findings) > before.lost_lists:
             raise Stop("A serf-render@ unit no longer reaches the agent. If rpc_addr or the token "
                        "has changed, give that unit the new value, and restart it.")
+        return findings
 
     eventually(works)
     # A changed check takes a service down only after three failures.
     for_checks = max(RELIST_SECONDS, 4 * check_interval_seconds()) if before.serving else 0
     time.sleep(max(for_checks, RELOAD_SECONDS if new_lists else 0))
-    eventually(has_no_new_fault)
+    for finding in eventually(has_no_new_fault):
+        if finding.code == "list-stale":  # nginx has not seen its text yet.
+            for name in filter(units.render_settings, stored.unverified_units):
+                sample.require_accepted(name, finding.file)
     with state.edit() as stored:
         stored.before, stored.unverified_units = None, []
 

@@ -1,0 +1,85 @@
+package render
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// This file decides which text the file has after a failed reload. A rejected text would keep the
+// program from restarting. But a reload also fails for a typo in another site, or for a missing
+// sudo rule, and the old text would then keep dead servers. One reload of the old text tells these
+// causes apart.
+
+// attempt makes the program load the latest text. It returns nil only if that text was loaded.
+func (r *reloader) attempt(ctx context.Context) error {
+	if err := r.awaitProgram(ctx); err != nil {
+		return err
+	}
+	offered, err := r.file.offer()
+	if err != nil {
+		return err
+	}
+	failure := r.reload(ctx)
+	if failure == nil {
+		r.file.noteLoaded(offered)
+		r.file.release()
+		return nil
+	}
+	isAtFault, err := r.restore(ctx, offered, failure)
+	if err != nil {
+		return fmt.Errorf("%w; cannot restore the previous file: %w", failure, err)
+	}
+	if !isAtFault {
+		r.file.release()
+		return failure
+	}
+	return fmt.Errorf("%w; the new text is rejected, so the previous file is restored", failure)
+}
+
+// restore puts the good text back after failure, and reports whether offered is at fault.
+func (r *reloader) restore(ctx context.Context, offered *content, failure error) (bool, error) {
+	known := r.file.knownCause()
+	// A shutdown is no evidence against a text, but must not leave one that is known to be bad.
+	if known == causeOther || (known == causeUnknown && ctx.Err() != nil) {
+		return false, nil
+	}
+	if isWithdrawn, err := r.file.withdraw(offered); !isWithdrawn {
+		return false, err
+	}
+	r.forgetLateLoads()
+	// The cause is proved only once, because each reload leaves old workers running.
+	return known == causeText || r.blameText(ctx, failure), nil
+}
+
+// blameText reloads the good text after failure, and reports whether that has succeeded.
+func (r *reloader) blameText(ctx context.Context, failure error) bool {
+	send(ctx, r.results, reloadResult{err: failure}) // the next reload can take long
+	err := r.reload(ctx)
+	r.forgetLateLoads()
+	if err != nil {
+		r.file.setCause(causeOther)
+		return false
+	}
+	r.file.setCause(causeText)
+	if rejected, isRejected := errors.AsType[*rejectedLoad](failure); isRejected {
+		rejected.before = r.idle // this reload is not the operator's repair
+	}
+	return true
+}
+
+// awaitProgram returns an error while the program may be starting, if this command has started with
+// a rejected template. During a boot, the program could otherwise read the text of a retry.
+func (r *reloader) awaitProgram(ctx context.Context) error {
+	if time.Now().After(r.bootsUntil) || r.file.knownCause() != causeText {
+		return nil
+	}
+	err := r.reload(ctx)
+	r.forgetLateLoads()
+	if err != nil {
+		return fmt.Errorf("%w; the template was rejected earlier, so the previous file stays", err)
+	}
+	r.bootsUntil = time.Time{}
+	return nil
+}

@@ -1,0 +1,209 @@
+package render
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+const (
+	// picky is a program that rejects a typo, and all texts while it is stopped. It logs to runs.
+	picky = `echo "$(cat out)" >>runs; test ! -e stopped && ! grep -qs typo out`
+
+	isRestored = "the previous file is restored"
+)
+
+// runsOf returns how many reloads have found the text.
+func (s *site) runsOf(text string) (count int) {
+	content, _ := os.ReadFile(s.path("runs"))
+	for line := range strings.Lines(string(content)) {
+		if line == text+"\n" {
+			count++
+		}
+	}
+	return count
+}
+
+func (s *site) awaitRuns(text string, more int) {
+	s.t.Helper()
+	want := s.runsOf(text) + more
+	testutil.Eventually(s.t, "reloads of "+text, func() bool { return s.runsOf(text) >= want })
+}
+
+// rejectTypo starts the command, and makes a typo after the first reload.
+func (s *site) rejectTypo() (stop func()) {
+	s.setReload(picky)
+	stop = s.start()
+	s.awaitLog("reloaded")
+	s.edit(nodes + "typo")
+	s.awaitStatus(isRestored)
+	return stop
+}
+
+func TestRejectedTextIsWithdrawnAndConfirmsNoDrain(t *testing.T) {
+	s, awaitList := newListedSite(t)
+	s.rejectTypo()
+	s.a.inDeploy.Store(true)
+	s.awaitRuns("b c typo", 3)
+	s.awaitFile("out", "a b c ")
+	awaitList("http", drained())
+	testutil.Want(t, "reloads of the good text", s.runsOf("a b c "), 2)
+	s.wantLog("render: reloaded", 1)
+	s.wantLog("another program", 0)
+
+	s.edit(nodes)
+	awaitList("http", drained("a"))
+	wantFile(t, s.options.Out, "b c ")
+
+	// The next typo must not bring the drained server back.
+	before := s.runsOf("a b c ")
+	s.edit(nodes + "typo")
+	s.awaitStatus(isRestored)
+	s.awaitFile("out", "b c ")
+	testutil.Want(t, "reloads of the first text", s.runsOf("a b c "), before)
+}
+
+func TestDrainDuringTheProofIsNotConfirmedByIt(t *testing.T) {
+	s, awaitList := newListedSite(t)
+	s.setReload("if grep -q typo out; then touch wait; exit 1; fi; while test -e wait; do cp out seen; sleep 0.02; done")
+	s.timing.backoffMin = time.Hour
+	s.start()
+	s.awaitLog("reloaded")
+	s.edit(nodes + "typo")
+	s.awaitFile("seen", "a b c ")
+	s.a.inDeploy.Store(true)
+	s.awaitLog("(http: 2)")
+	wantFile(t, s.options.Out, "a b c ")
+	testutil.Require(t, os.Remove(s.path("wait")))
+	s.awaitStatus(isRestored)
+	awaitList("http", drained())
+}
+
+// Otherwise the success of the fixed text would make the rejected one count as good.
+func TestFixWaitsForTheRetryInProgress(t *testing.T) {
+	s := newSite(t)
+	s.setReload("while test -e wait; do cp out seen; sleep 0.02; done; " + picky)
+	testutil.WriteFile(t, s.options.Out, "old")
+	testutil.WriteFile(t, s.options.Template, "typo")
+	s.start()
+	s.awaitStatus(isRestored)
+	testutil.WriteFile(t, s.path("wait"), "")
+	s.awaitFile("seen", "typo")
+	s.edit(nodes)
+	s.awaitLog("(http: 3)")
+	wantFile(t, s.options.Out, "typo")
+	testutil.Require(t, os.Remove(s.path("wait")))
+	s.awaitLog("reloaded")
+	wantFile(t, s.options.Out, "a b c ")
+}
+
+func TestFileStaysCurrentIfTheGoodTextFailsToo(t *testing.T) {
+	s := newSite(t)
+	s.setReload(picky)
+	stop := s.start()
+	s.awaitLog("reloaded")
+	testutil.WriteFile(t, s.path("stopped"), "")
+	s.a.isDrained.Store(true)
+	s.awaitRuns("b c ", 3)
+	s.b.isDrained.Store(true)
+	s.awaitRuns("c ", 3)
+	stop()
+	wantFile(t, s.options.Out, "c ")
+	testutil.Want(t, "reloads of the good text", s.runsOf("a b c "), 2)
+	s.wantLog(isRestored, 0)
+}
+
+func TestRejectedFirstTextLeavesWhatWasFound(t *testing.T) {
+	for _, found := range []string{"", "by hand"} {
+		s := newSite(t)
+		s.setReload(picky)
+		if found != "" {
+			testutil.WriteFile(t, s.options.Out, found)
+		}
+		for _, typo := range []string{"typo", "typo", "another typo"} {
+			testutil.WriteFile(t, s.options.Template, nodes+typo)
+			stop := s.start()
+			s.awaitStatus(isRestored)
+			stop()
+			content, err := os.ReadFile(s.options.Out)
+			testutil.Want(t, "text", string(content), found)
+			testutil.Want(t, "is absent", os.IsNotExist(err), found == "")
+		}
+	}
+}
+
+// The program still has the servers of the deleted file.
+func TestDeletedFileIsNotAGoodText(t *testing.T) {
+	s := newSite(t)
+	s.setReload(picky)
+	stop := s.start()
+	s.awaitLog("reloaded")
+	stop()
+	testutil.Require(t, os.Remove(s.options.Out))
+	testutil.WriteFile(t, s.options.Template, nodes+"typo")
+	s.start()
+	s.awaitRuns("a b c typo", 3)
+	testutil.Want(t, "reloads without a file", s.runsOf(""), 0)
+}
+
+func TestShutdownDuringARetryRestoresTheFile(t *testing.T) {
+	s := newSite(t)
+	s.setReload("if test -e hang; then cp out seen; sleep 1000; fi; " + picky)
+	testutil.WriteFile(t, s.options.Out, "old")
+	testutil.WriteFile(t, s.options.Template, "typo")
+	stop := s.start()
+	s.awaitStatus(isRestored)
+	testutil.WriteFile(t, s.path("hang"), "")
+	s.awaitFile("seen", "typo")
+	stop()
+	wantFile(t, s.options.Out, "old")
+}
+
+func TestRejectedTextWaitsForTheProgramAfterABoot(t *testing.T) {
+	s := newSite(t)
+	s.rejectTypo()()
+	testutil.WriteFile(t, s.path("stopped"), "")
+	testutil.WriteFile(t, s.path("runs"), "")
+	stop := s.start()
+	s.awaitRuns("a b c ", 3)
+	testutil.Want(t, "retries", s.runsOf("a b c typo"), 0)
+	testutil.Require(t, os.Remove(s.path("stopped")))
+	s.awaitStatus(isRestored)
+	stop()
+
+	// After that wait, a program that is still stopped does not make the text count as good.
+	testutil.WriteFile(t, s.path("stopped"), "")
+	s.timing.boot = 0
+	stop = s.start()
+	s.awaitRuns("a b c typo", 3)
+	stop()
+	wantFile(t, s.options.Out, "a b c ")
+}
+
+// The operator has adapted the rest of the configuration, which no longer starts with the old text.
+func TestRereadGivesAStoppedProgramTheNewText(t *testing.T) {
+	s := newSite(t)
+	stop := s.rejectTypo()
+	testutil.WriteFile(t, s.path("stopped"), "")
+	s.edit(nodes + "typo")
+	testutil.Eventually(t, "a second proof", func() bool { return s.runsOf("a b c ") >= 3 })
+	s.awaitRuns("a b c typo", 1)
+	stop()
+	wantFile(t, s.options.Out, "a b c typo")
+}
+
+func TestFullDiskOnlyDelaysTheRestoration(t *testing.T) {
+	s := newSite(t)
+	s.setReload("test -e filled || touch filled out" + fullSuffix + "; " + picky)
+	testutil.WriteFile(t, s.options.Out, "old")
+	testutil.WriteFile(t, s.options.Template, "typo")
+	stop := s.start()
+	s.awaitStatus("cannot restore the previous file")
+	testutil.Require(t, os.Remove(s.options.Out+fullSuffix))
+	s.awaitStatus(isRestored)
+	stop()
+	wantFile(t, s.options.Out, "old")
+}
