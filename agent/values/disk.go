@@ -81,12 +81,12 @@ func (d *disk) load(formerName string, isClone bool) (_ valuetable.Table, found 
 		return valuetable.Table{}, false
 	}
 	node, t, err := decodeFile(content)
-	isOwn := node == d.node || (formerName != "" && node == validName(formerName))
+	isOfMember := node == d.node || (formerName != "" && node == validName(formerName))
 	switch {
 	case err != nil:
 		d.damaged = d.setAside()
 		d.log.Printf(journal.Err, component, "Ignoring a damaged file, which is kept as %q: %v", d.damaged, err)
-	case isClone || !isOwn:
+	case isClone || !isOfMember:
 		// An image that was made in staging must not bring its values to production.
 		d.log.Printf(journal.Warn, component, "Ignoring the file of member %q, which is kept as %q", node, d.setAside())
 	default:
@@ -102,12 +102,22 @@ func readOwn(path string) ([]byte, error) {
 		return nil, errForeign // opening a pipe would block
 	}
 	content, err := file.Read(path, tableBytesMax)
-	// Sectors that were not written read as one of these bytes.
-	written := strings.Trim(string(content), "\x00\xff\n")
-	if err == nil && !strings.HasPrefix(written, header) && !strings.HasPrefix(header, written) {
+	if err == nil && !isOwn(string(content)) {
 		return nil, errForeign
 	}
 	return content, err
+}
+
+// isOwn reports whether text is in this format, even if it is cut short or its start is damaged.
+func isOwn(text string) bool {
+	switch text = strings.TrimSuffix(text, "\n"); {
+	case strings.HasPrefix(text, header), strings.HasPrefix(header, strings.TrimRight(text, "\x00")):
+		return true
+	case strings.HasPrefix(text, strings.TrimSuffix(header, "1,")):
+		return false // a later format
+	}
+	// Sectors that were not written read as one of these bytes.
+	return text[0] == 0 || text[0] == 0xff || strings.Contains(text, `,"table":`)
 }
 
 func decodeFile(content []byte) (node string, t valuetable.Table, err error) {

@@ -155,7 +155,7 @@ func (s *Store) spread(ctx context.Context) valuetable.Result {
 	limited, cancel := context.WithTimeout(ctx, spreadTimeout)
 	defer cancel()
 	members := slices.DeleteFunc(s.agent.Members(), func(m *agent.Member) bool {
-		return m.Status != agent.StatusAlive && m.Status != agent.StatusFailed || m.Name == s.agent.Name()
+		return m.Name == s.agent.Name()
 	})
 	names, receipts := make([]string, len(members)), make([]valuetable.Receipt, len(members))
 	inParallel(len(members), func(i int) bool {
@@ -170,7 +170,7 @@ func (s *Store) spread(ctx context.Context) valuetable.Result {
 }
 
 func (s *Store) deliver(ctx context.Context, to *agent.Member) valuetable.Receipt {
-	if to.Status == agent.StatusFailed {
+	if to.Status != agent.StatusAlive { // a host that reboots leaves first
 		return valuetable.Failed
 	}
 	if ctx.Err() != nil {

@@ -153,6 +153,13 @@ func TestAbsentAndNewHostsGetTheValue(t *testing.T) {
 	})
 }
 
+func TestHostThatHasLeftIsNamed(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		testutil.Require(s.t, s.hosts[2].agent.Leave(s.t.Context()))
+		s.wantResult(s.set(0, "on"), 2, 2, true, "n2")
+	})
+}
+
 func TestOldDiskDoesNotReviveADeletedValue(t *testing.T) {
 	withSite(t, 3, func(s *site) {
 		s.set(0, "on")
@@ -378,7 +385,8 @@ func TestStoredSampleOpens(t *testing.T) {
 
 func TestDamagedFileIsKeptAndReplaced(t *testing.T) {
 	own := strings.Replace(sample, "n0", "n1", 1)
-	for _, content := range []string{"", own[:9], own[:80], strings.Repeat("\x00", 512), strings.Replace(own, `"on"`, `"oo"`, 1)} {
+	sector := strings.Repeat("\x00", 512)
+	for _, content := range []string{"", own[:9], own[:80], sector, sector + own[len(own)-9:], "z" + own[1:], strings.Replace(own, `"on"`, `"oo"`, 1)} {
 		withSite(t, 1, func(s *site) {
 			s.set(0, "of the peer")
 			h := s.startWithFile(1, content)
@@ -390,7 +398,7 @@ func TestDamagedFileIsKeptAndReplaced(t *testing.T) {
 }
 
 func TestForeignFileIsNeverReplaced(t *testing.T) {
-	for _, content := range []string{"notes\n", `{"a":1}`, `{"serf_values":2,"node":"n1"}`} {
+	for _, content := range []string{"notes\n", `{"a":1}`, `{"serf_values":2,"node":"n1","table":{}}`} {
 		withSite(t, 1, func(s *site) {
 			h := s.startWithFile(1, content)
 			s.wantResult(s.set(0, "on"), 2, 1, false)

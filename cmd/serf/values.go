@@ -94,6 +94,12 @@ func (p *program) values(c *cli.Context) error {
 }
 
 func (p *program) setValue(c *cli.Context, client *rpc.Client, name, text string) error {
+	if text == "" {
+		// The deletion is still made, because a host that is cut off may have the value.
+		if all, err := client.Values(c.Context, name); err == nil && all[name].Value == "" {
+			fmt.Fprintf(p.stderr, "warning: %s is not set; serf values lists the names\n", name)
+		}
+	}
 	r, err := client.SetValue(c.Context, name, text)
 	if _, isRefused := errors.AsType[*rpc.RemoteError](err); isRefused {
 		return failure("Error changing the value: %v", err)
@@ -110,7 +116,7 @@ func (p *program) setValue(c *cli.Context, client *rpc.Client, name, text string
 	}
 	if !r.Confirmed {
 		report += fmt.Sprintf("\nThe change could still be lost. Members that have saved it: %d", r.Saved)
-		p.hint("run serf doctor; agents need snapshot_path and a working disk to save values")
+		p.hint("run serf doctor on each host; agents need snapshot_path and a working disk to save values")
 	}
 	// The status 1 for an output that cannot be written would say that nothing has changed.
 	if err := p.show(c, report, r); err != nil || !r.Confirmed {
