@@ -82,13 +82,14 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		// An agent forgets failed members when it restarts. That must not end alerts about a dead
 		// host, or take the name of a host that is only cut off.
 		isStillFailed := now.Sub(known.FailedAt) < ReserveAfter && !occupied[known.Addr]
-		mayReturn := !wasPruned && (isStillFailed || v.mayBeJoining(now, known.Seen))
+		// A failed member that leaves was forced to, and is not restarting.
+		mayRestart := known.FailedAt.IsZero() && now.Sub(known.Seen) < RestartWithin && !isAliveAt[known.Addr.Addr()]
+		// An agent that has restarted does not learn of the members that had left before.
+		mayReturn := !wasPruned && (isStillFailed || mayRestart || v.mayBeJoining(now, known.Seen))
 		if !isInView && !mayReturn {
 			objection = "it is no longer a member"
 		}
-		// A failed member that leaves was forced to, and is not restarting.
-		mayRestart := hasLeft[name] && known.FailedAt.IsZero() && now.Sub(known.Seen) < RestartWithin
-		if objection == "" || (mayRestart && !isAliveAt[known.Addr.Addr()]) || !v.Trusted {
+		if objection == "" || (mayRestart && hasLeft[name]) || !v.Trusted {
 			result.Listed = append(result.Listed, known.Server)
 			continue
 		}

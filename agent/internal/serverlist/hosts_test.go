@@ -21,11 +21,15 @@ func TestHosts(t *testing.T) {
 		"address is reused": {{view: "a,left b c d,@a", want: "b c d"}},
 		"all pruned":        {{view: "", want: ""}},
 		"doubts only add":   {{view: "doubtful a,left d", want: "a b c d"}, {view: "away", after: ReserveAfter, want: "a b c d"}},
-		"not rejoined yet":  {{view: "restarted", want: "a b c"}, {view: "restarted a b", want: "a b"}},
+		"not rejoined yet":  {{view: "restarted", want: "a b c"}, {view: "restarted a b", after: RestartWithin, want: "a b"}},
+		"two restart at once": {
+			{view: "a b c,left", want: "a b c"}, {view: "restarted a b", after: time.Minute, want: "a b c"},
+			{view: "restarted a b d,@c", after: time.Minute, want: "a b d"},
+		},
 		"failed and pruned": {{view: "a,failed b c", want: "a b c"}, {view: "b c", want: "b c"}},
 		"failed and forgotten": {
 			{view: "a,failed b,failed c,failed", want: "a b c"}, {view: "a,failed b,failed c", after: ForgetAfter, want: "a b c"},
-			{view: "restarted d", after: ForgetAfter, want: "a b d"}, {view: "restarted d e,@b", after: ForgetAfter, want: "a d e"},
+			{view: "restarted d", after: 2 * ForgetAfter, want: "a b d"}, {view: "restarted d e,@b", after: 2 * ForgetAfter, want: "a d e"},
 			{view: "restarted d", after: ReserveAfter, want: "d"},
 		},
 		"alone for good": {{view: "restarted", after: ForgetAfter, want: ""}},

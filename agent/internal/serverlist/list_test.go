@@ -26,6 +26,7 @@ var (
 		"badport":   {"port_http": "80; evil"},
 		"bigport":   {"port_http": "65536"},
 		"untagged":  {},
+		"spare":     {"port_http": "80", "weight": "0"},
 	}
 )
 

@@ -125,13 +125,16 @@ func (l *List) waitMax(now time.Time, hasNewcomer bool) time.Duration {
 }
 
 // chooseTimed sets l.timed to the servers in use that are announced as down. If there are any, it
-// adds some announced servers. hasNewcomer reports that it has left one out because of warmUp.
+// adds some announced servers. hasNewcomer reports that it has left one out because it has no queue yet.
 func (l *List) chooseTimed(now time.Time) (hasNewcomer bool) {
 	var suspects, witnesses []*entry
+	hasSpare := false
 	for _, e := range l.inUse(now) {
 		switch {
 		case e.Claim == down:
 			suspects = append(suspects, e)
+		case e.Claim == up && e.Tags["weight"] == "0":
+			hasSpare = true // it gets no requests, so it is quick in any peak
 		case e.Claim == up && now.Sub(e.addedAt) < warmUp:
 			hasNewcomer = true
 		case e.Claim == up && len(witnesses) < witnessesMax:
@@ -158,7 +161,8 @@ func (l *List) chooseTimed(now time.Time) (hasNewcomer bool) {
 			e.watch = &stopwatch{nextAt: now}
 		}
 	}
-	return hasNewcomer
+	// A spare replaces a single server that hangs without delay.
+	return hasNewcomer || (hasSpare && len(suspects) > 1)
 }
 
 // inUse returns the entries of l.Last that can be timed, and notes when each was added.

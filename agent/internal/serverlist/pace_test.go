@@ -71,6 +71,8 @@ func TestBusyServersStayAndBrokenOnesLeave(t *testing.T) {
 			{"a,down b c d e", waits{3 * s, 3 * s, 3 * s}, s, "a b c d e"},
 			{"a,down b,down c d e", waits{3 * s, 3 * s, 3 * s}, 10 * s, "a b c d e"},
 		},
+		"a spare has no queue":    {{"a,spare b,down c,down", waits{0, 3 * s, 3 * s}, 20 * s, "a b c"}},
+		"hang beside a spare":     {{"a,spare c,down", waits{0, 0, hung}, s / 2, "a"}},
 		"one is slow":             {{"a b c,down", waits{0, 0, 3 * s}, s / 2, "a b"}},
 		"two are slow":            {{"a b,down c,down", waits{0, 3 * s, 3 * s}, s / 2, "a"}},
 		"two are hung":            {{"a b,down c,down", waits{0, hung, hung}, s / 2, "a"}},
