@@ -168,8 +168,8 @@ func (r *run) checkInstalls(alive []*agent.Member) {
 	}
 }
 
-// checkMaintenance reports services that no member offers, because several are in maintenance. A
-// service with a single member cannot avoid that, and a member that a run has drained returns.
+// checkMaintenance reports services that no member offers, because of maintenance. A member that
+// a run has drained returns by itself.
 func (r *run) checkMaintenance(alive, affected []*agent.Member) {
 	drained := make(map[string][]*agent.Member)
 	for _, m := range affected {
@@ -184,7 +184,7 @@ func (r *run) checkMaintenance(alive, affected []*agent.Member) {
 			state := t.State(service)
 			return state == servicetag.Up || state == servicetag.Deploying
 		}
-		if members := drained[service]; len(members) > 1 && !hasAlive(alive, offers) {
+		if members := drained[service]; !hasAlive(alive, offers) {
 			r.reportFor(Warn, "serf members shows the reasons of the drains; see the manual: checks.md#draining-a-service",
 				fmt.Sprintf("no alive member offers %s: it is drained on %s", quote(service), memberNames(members)), members...)
 		}

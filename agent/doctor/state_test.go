@@ -203,7 +203,7 @@ func TestRepeatedFailuresAreReportedForAnHour(t *testing.T) {
 
 func TestServicesOfANamedMemberAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		agents := start(t, 2, new(atomic.Value), func(c *agent.Config) { c.Cluster.Tags = map[string]string{"down_db": "5432"} })
+		agents := start(t, 2, new(atomic.Value), func(c *agent.Config) { c.Cluster.Tags = map[string]string{"down_db": "5432", "port_smtp": "25"} })
 		tags := map[string]string{"down_db": "5432", "down_http": "80", "down_smtp": "25", "drain_smtp": "disk", "port_dns": "53", "drain_dns": "idle"}
 		for _, role := range []string{"old", "new"} { // other changes keep the times
 			tags["role"] = role
@@ -264,6 +264,8 @@ func TestServiceThatNoMemberOffersIsReported(t *testing.T) {
 		}
 		announce(t, maintained, agents[2])
 		wantFindings(t, agents[0], quick, "service", "warn service: no alive member offers http: it is drained on n1, n2, n3 => .*")
+		announce(t, "role=db", agents[:2]...)
+		wantFindings(t, agents[0], quick, "service", "warn service: no alive member offers http: it is drained on n3 => .*")
 	})
 }
 
