@@ -16,6 +16,9 @@ func TestHungJoinsHoldOneStateEachAndDelayNoOther(t *testing.T) {
 	const joins, events, eventBytes = 16, 520, 9000
 	withWorld(t, func(t *testing.T, w *world) {
 		seed := w.start(1, func(c *Config) { c.Cluster.UserEventSizeLimit, c.Envelope.Compression = 9216, false })
+		// Until it has met a peer, an agent withholds its events from a request without members.
+		peer := w.start(3, func(c *Config) { c.Cluster.UserEventSizeLimit = 9216 })
+		w.join(peer, addr(1).String())
 		for range events {
 			testutil.Require(t, seed.UserEvent(t.Context(), "large", make([]byte, eventBytes), false))
 		}
