@@ -33,14 +33,19 @@ func TestFunctionsOfConsulTemplate(t *testing.T) {
 func TestOnlyAVariableThatIsNeededMustBeSet(t *testing.T) {
 	t.Setenv("RENDER_EMPTY", "")
 	for text, isNeeded := range map[string]bool{
-		`{{env "RENDER_UNSET"}}`:                                 true,
-		`{{or "" (env "RENDER_UNSET")}}`:                         true,
-		`{{$x := env "RENDER_UNSET"}}{{$x}}`:                     true,
-		`{{env "RENDER_EMPTY"}}`:                                 false,
-		`{{if eq (env "RENDER_UNSET") "prod"}}x{{end}}`:          false,
-		`{{$x := env "RENDER_UNSET"}}{{if $x}}{{$x}}{{end}}`:     false,
-		`{{if env "RENDER_EMPTY"}}{{env "RENDER_UNSET"}}{{end}}`: false,
-		`{{or (env (print "RENDER_" "UNSET")) "1"}}`:             false,
+		`{{env "RENDER_UNSET"}}`:                                               true,
+		`{{or "" (env "RENDER_UNSET")}}`:                                       true,
+		`{{$x := env "RENDER_UNSET"}}{{$x}}`:                                   true,
+		`{{"RENDER_UNSET" | env}}`:                                             true,
+		`{{with "RENDER_UNSET" | env}}{{.}}{{end}}`:                            false,
+		`{{with printf ":%s@db" (env "RENDER_UNSET")}}{{.}}{{end}}`:            true,
+		`{{$x := env "RENDER_UNSET" | printf ":%s@db"}}{{if $x}}{{$x}}{{end}}`: true,
+		`{{printf ":%s@db" (or (env "RENDER_UNSET") "")}}`:                     false,
+		`{{env "RENDER_EMPTY"}}`:                                               false,
+		`{{if eq (env "RENDER_UNSET") "prod"}}x{{end}}`:                        false,
+		`{{$x := env "RENDER_UNSET"}}{{if $x}}{{$x}}{{end}}`:                   false,
+		`{{if env "RENDER_EMPTY"}}{{env "RENDER_UNSET"}}{{end}}`:               false,
+		`{{or (env (print "RENDER_" "UNSET")) "1"}}`:                           false,
 	} {
 		_, err := layoutOf(t, `{{members}}`+text)
 		testutil.Want(t, text, err != nil, isNeeded)

@@ -20,6 +20,7 @@ type condition struct {
 	status  string    // for the service manager; empty during the start
 	isKnown bool      // the loop has tried to write the file
 	problem string    // why the file is stale; empty if it is current
+	warning string    // see rpc.RenderReport.Warning
 	lists   map[string]rpc.RenderedList
 	// connection is View.Connection, or 0 if the agent is away or cannot take reports.
 	connection int
@@ -120,7 +121,7 @@ func (p *publisher) serveAgent(ctx context.Context, connect func(context.Context
 func (p *publisher) report(ctx context.Context, client *rpc.Client) error {
 	for {
 		c, _ := p.current()
-		r := rpc.RenderReport{File: p.file, Problem: c.problem, IsRejected: c.isRejected, Lists: c.lists, HasLists: true}
+		r := rpc.RenderReport{File: p.file, Problem: c.problem, IsRejected: c.isRejected, Warning: c.warning, Lists: c.lists, HasLists: true}
 		if time.Since(c.at) > p.timing.viewAge {
 			// The loop may hang in a write that brings a server back.
 			r.Lists = withoutDrains(c.lists)

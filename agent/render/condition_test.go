@@ -2,6 +2,7 @@ package render
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -62,6 +63,22 @@ func TestAgentLearnsOfAFailedReload(t *testing.T) {
 	s.options.Reload = "exit 1"
 	s.start()
 	awaitReport("cannot reload")
+}
+
+func TestAgentLearnsOfAnIgnoredTemplate(t *testing.T) {
+	var warning atomic.Value
+	s := newSite(t, func(c *rpc.ServerConfig) {
+		c.TakeRenderReport = func(_ context.Context, _ rpc.RenderClient, r rpc.RenderReport) error {
+			warning.Store(r.Warning + r.Problem)
+			return nil
+		}
+	})
+	s.start()
+	s.awaitFile("out", "a b c ")
+	s.edit(`{{range members}}{{.Typo}}{{end}}`)
+	testutil.Eventually(t, "a warning", func() bool { return strings.HasPrefix(fmt.Sprint(warning.Load()), previousTemplateStays) })
+	s.edit(nodes)
+	testutil.Eventually(t, "no warning", func() bool { return warning.Load() == "" })
 }
 
 func TestHashiCorpSerfGetsOneReport(t *testing.T) {

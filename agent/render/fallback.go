@@ -23,22 +23,26 @@ func (r *reloader) attempt(ctx context.Context) error {
 	}
 	failure := r.reload(ctx)
 	if failure == nil {
+		r.bootsUntil = time.Time{}
 		r.file.noteLoaded(offered)
 		r.file.release()
 		return nil
 	}
-	isAtFault, err := r.restore(ctx, offered, failure)
+	isHeld, err := r.restore(ctx, offered, failure)
 	if err != nil {
 		return fmt.Errorf("%w; cannot restore the previous file: %w", failure, err)
 	}
-	if !isAtFault {
+	if !isHeld {
 		r.file.release()
 		return failure
+	}
+	if r.file.knownCause() == causeBoot {
+		return fmt.Errorf("%w; %s", failure, waitReasons[causeBoot])
 	}
 	return fmt.Errorf("%w; the new text is rejected, so the previous file is restored", failure)
 }
 
-// restore puts the good text back after failure, and reports whether offered is at fault.
+// restore puts the good text back after failure, and reports whether that must stay.
 func (r *reloader) restore(ctx context.Context, offered *content, failure error) (bool, error) {
 	known := r.file.knownCause()
 	// A shutdown is no evidence against a text, but must not leave one that is known to be bad.
@@ -53,15 +57,15 @@ func (r *reloader) restore(ctx context.Context, offered *content, failure error)
 	return known == causeText || r.blameText(ctx, failure), nil
 }
 
-// blameText reloads the good text after failure, and reports whether that has succeeded.
+// blameText reloads the good text after failure, and reports whether that text must stay.
 func (r *reloader) blameText(ctx context.Context, failure error) bool {
 	send(ctx, r.results, reloadResult{err: failure}) // the next reload can take long
 	err := r.reload(ctx)
 	r.forgetLateLoads()
 	if err != nil {
-		r.file.setCause(causeOther)
-		return false
+		return r.file.noteBothFailed(time.Now().Before(r.bootsUntil)) == causeBoot
 	}
+	r.bootsUntil = time.Time{}
 	r.file.setCause(causeText)
 	if rejected, isRejected := errors.AsType[*rejectedLoad](failure); isRejected {
 		rejected.before = r.idle // this reload is not the operator's repair
@@ -69,17 +73,27 @@ func (r *reloader) blameText(ctx context.Context, failure error) bool {
 	return true
 }
 
+// waitReasons has the causes for which the previous file stays while the program may be starting.
+var waitReasons = map[cause]string{
+	causeText: "the template was rejected earlier, so the previous file stays",
+	causeBoot: "the template has changed, so the previous file stays while the program may be starting",
+}
+
 // awaitProgram returns an error while the program may be starting, if this command has started with
-// a rejected template. During a boot, the program could otherwise read the text of a retry.
+// a rejected or untried template. During a boot, the program could otherwise read the text of a
+// retry.
 func (r *reloader) awaitProgram(ctx context.Context) error {
-	if time.Now().After(r.bootsUntil) || r.file.knownCause() != causeText {
-		return nil
+	known := r.file.knownCause()
+	if reason := waitReasons[known]; reason != "" && time.Now().Before(r.bootsUntil) {
+		err := r.reload(ctx)
+		r.forgetLateLoads()
+		if err != nil {
+			return fmt.Errorf("%w; %s", err, reason)
+		}
+		r.bootsUntil = time.Time{}
 	}
-	err := r.reload(ctx)
-	r.forgetLateLoads()
-	if err != nil {
-		return fmt.Errorf("%w; the template was rejected earlier, so the previous file stays", err)
+	if known == causeBoot {
+		r.file.forgetCause()
 	}
-	r.bootsUntil = time.Time{}
 	return nil
 }

@@ -183,6 +183,43 @@ func TestRejectedTextWaitsForTheProgramAfterABoot(t *testing.T) {
 	wantFile(t, s.options.Out, "a b c ")
 }
 
+func TestUntriedTemplateWaitsForTheProgramAfterABoot(t *testing.T) {
+	s := newSite(t)
+	s.setReload(picky)
+	stop := s.start()
+	testutil.Eventually(t, "the stored digest", func() bool {
+		stored, _ := os.ReadFile(statePath(s.options.Out))
+		return strings.Contains(string(stored), `"Loaded"`)
+	})
+	stop()
+	testutil.WriteFile(t, s.options.Template, nodes+"typo")
+	testutil.WriteFile(t, s.path("stopped"), "")
+	for range 2 {
+		stop = s.start()
+		s.awaitRuns("a b c ", 3)
+		stop()
+		wantFile(t, s.options.Out, "a b c ")
+	}
+	testutil.Want(t, "reloads of the typo", s.runsOf("a b c typo"), 2)
+
+	testutil.WriteFile(t, s.options.Template, nodes+"fixed")
+	stop = s.start()
+	s.awaitStatus("the template has changed")
+	testutil.Require(t, os.Remove(s.path("stopped")))
+	s.awaitRuns("a b c fixed", 1)
+	stop()
+	wantFile(t, s.options.Out, "a b c fixed")
+
+	// After the wait, the program may be stopped because it needs the new text.
+	testutil.WriteFile(t, s.options.Template, nodes+"needed")
+	testutil.WriteFile(t, s.path("stopped"), "")
+	s.timing.boot = 0
+	stop = s.start()
+	s.awaitRuns("a b c needed", 3)
+	stop()
+	wantFile(t, s.options.Out, "a b c needed")
+}
+
 // The operator has adapted the rest of the configuration, which no longer starts with the old text.
 func TestRereadGivesAStoppedProgramTheNewText(t *testing.T) {
 	s := newSite(t)

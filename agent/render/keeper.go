@@ -183,7 +183,7 @@ func (k *keeper) judgeCandidate(e execution) {
 		// The page of the trial may have a server that has been removed since it began.
 		k.page, k.err, k.output.current = nil, nil, nil
 		// The program may be stopped by now, and need the new text in order to start.
-		k.output.file.setCause(causeUnknown)
+		k.output.file.forgetCause()
 	}
 }
 
@@ -198,6 +198,10 @@ func (k *keeper) reportReload(r reloadResult) {
 	// After another write, the program does not have the list that the log has shown last.
 	if r.err == nil && k.reloader.isLatest(r) {
 		k.log.printf(levelInfo, "reloaded")
+		// After an edit, the file has the text of the previous template until the next write.
+		if loaded := digest([]byte(k.layout.source)); k.output.current != nil && loaded != k.state.Loaded {
+			k.state.Loaded, k.isUnsaved = loaded, true
+		}
 	}
 }
 
@@ -346,6 +350,7 @@ func (k *keeper) condition() condition {
 		at: cmp.Or(k.executor.began, time.Now()), status: "preparing " + k.options.Out,
 		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload", "agent", "values"), lists: k.listReports(),
 		isRejected: k.log.first("text") == "" && k.log.first("file", "reload") != "",
+		warning:    k.log.first("template", "bad values"),
 	}
 	if p := k.output.current; p != nil {
 		c.status = fmt.Sprintf("keeping %s (%s)", k.options.Out, p.summary())

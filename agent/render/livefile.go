@@ -24,10 +24,13 @@ type liveFile struct {
 	good   *content // last loaded, or found at the start; nil if it is unknown
 	// held is what the file has during a withdrawal and its retries, and is otherwise nil. The loop
 	// does not write then, so that the result of a reload belongs to a known text.
-	held   *content
-	cause  cause
-	rights *file.Rights // and mode are for a file that has to be created
-	mode   fs.FileMode
+	held  *content
+	cause cause
+	// isUntried reports that the template was edited while this command was not running, or without
+	// a reload, and that the program has not loaded a text since.
+	isUntried bool
+	rights    *file.Rights // and mode are for a file that has to be created
+	mode      fs.FileMode
 }
 
 // content is a text of the file, or its absence.
@@ -43,6 +46,7 @@ const (
 	causeUnknown cause = iota
 	causeText          // the program has loaded the good text after it rejected a later one
 	causeOther         // the good text has failed too
+	causeBoot          // as causeOther, but the program may be starting, and the template is untried
 )
 
 // rejection is the stored form of causeText. After a reboot, the program may start later than this
@@ -91,6 +95,7 @@ func (f *liveFile) open(s *state, template string) {
 		return // the program may still use the deleted list, and would lose it in a reload
 	}
 	f.good = found
+	f.isUntried = s.Loaded != "" && s.Loaded != digest([]byte(template))
 	if wasRestored && s.Rejected.Template == digest([]byte(template)) {
 		f.cause, f.held = causeText, found
 	}
@@ -205,7 +210,7 @@ func (f *liveFile) withdraw(failed *content) (bool, error) {
 func (f *liveFile) noteLoaded(c *content) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.cause = causeUnknown
+	f.cause, f.isUntried = causeUnknown, false
 	if c != nil {
 		f.good = c
 	}
@@ -221,4 +226,22 @@ func (f *liveFile) setCause(c cause) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.cause = c
+}
+
+// noteBothFailed sets the cause after the good text has failed too, and returns it.
+func (f *liveFile) noteBothFailed(mayBeBooting bool) cause {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cause = causeOther
+	if mayBeBooting && f.isUntried {
+		f.cause = causeBoot
+	}
+	return f.cause
+}
+
+// forgetCause lets the next failure decide anew, without waiting for the program to start.
+func (f *liveFile) forgetCause() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cause, f.isUntried = causeUnknown, false
 }

@@ -262,7 +262,11 @@ func (r *renderer) accept(p *page, err error) {
 		return
 	}
 	for bad := range p.badTags {
-		if !r.badTags[bad] {
+		switch {
+		case r.badTags[bad]:
+		case bad.key == "weight" && bad.value == "0" && len(p.spared) > 0:
+			r.log.printf(levelInfo, "%s has weight=0, so the file omits it while another server works", journal.QuoteUnprintable(bad.member))
+		default:
 			r.log.printf(levelWarn, "invalid tag replaced by its default: %s has %s=%q",
 				journal.QuoteUnprintable(bad.member), journal.QuoteUnprintable(bad.key), bad.value)
 		}

@@ -36,6 +36,8 @@ type state struct {
 	Values map[string]string `json:",omitzero"`
 	// Rejected is set while the program rejects the text of the template.
 	Rejected *rejection `json:",omitempty"`
+	// Loaded is the digest of the last template whose text the program has loaded.
+	Loaded string `json:",omitempty"`
 }
 
 func newState(c checks, tags map[string]string) *state {
@@ -64,7 +66,7 @@ func (s *state) decode(content []byte) error {
 	if err := json.Unmarshal(content, &stored); err != nil {
 		return err
 	}
-	s.Rights, s.Values, s.Rejected = stored.Rights, stored.Values, stored.Rejected // they do not depend on the servers
+	s.Rights, s.Values, s.Rejected, s.Loaded = stored.Rights, stored.Values, stored.Rejected, stored.Loaded // they do not depend on the servers
 	isValid := stored.Hosts.Valid()
 	for _, l := range stored.Services {
 		isValid = isValid && l != nil && l.Valid()

@@ -66,6 +66,12 @@ func (s *survey) note(n parse.Node) {
 	for _, field := range fieldsOf(n) {
 		s.fields[field] = true
 	}
+	if name, isConstant := variableOf(n); isConstant {
+		s.namedVariables[name] = true
+		if addrlist.IsPlainSetting(name, os.Getenv(name)) {
+			s.possibleSecrets--
+		}
+	}
 	switch n := n.(type) {
 	case *parse.IdentifierNode:
 		s.functions[n.Ident] = true
@@ -83,12 +89,6 @@ func (s *survey) note(n parse.Node) {
 			s.holders[n.Decl[i].Ident[0]] = append(s.holders[n.Decl[i].Ident[0]], s.variablesIn(n)...)
 		}
 	case *parse.CommandNode:
-		if name, isConstant := variableOf(n); isConstant && addrlist.IsPlainSetting(name, os.Getenv(name)) {
-			s.possibleSecrets--
-		}
-		if name, isConstant := variableOf(n); isConstant {
-			s.namedVariables[name] = true
-		}
 		if q, isConstant, _ := queryOf(n); isConstant {
 			s.services[q.name] = true
 		} else if isFunction(n.Args[0], "service") {
@@ -107,25 +107,44 @@ func (s *survey) noteTest(condition parse.Node) {
 	}
 }
 
-// variablesIn returns the environment variables on which n depends, without duplicates.
+// variablesIn returns the environment variables on which n depends, without duplicates. It omits
+// those that printf puts into a longer text, because a test of that text passes without them.
 func (s *survey) variablesIn(n parse.Node) (names []string) {
+	formatted := map[parse.Node]bool{}
 	walk(n, func(n parse.Node) {
-		switch n := n.(type) {
-		case *parse.VariableNode:
-			names = append(names, s.holders[n.Ident[0]]...)
-		case *parse.CommandNode:
-			if name, isConstant := variableOf(n); isConstant {
-				names = append(names, name)
-			}
+		if pipe, isPipe := n.(*parse.PipeNode); isPipe && pipe != nil && slices.ContainsFunc(pipe.Cmds, isFormatting) {
+			walk(pipe, func(n parse.Node) { formatted[n] = true })
+		}
+		if formatted[n] {
+			return
+		}
+		if variable, isVariable := n.(*parse.VariableNode); isVariable {
+			names = append(names, s.holders[variable.Ident[0]]...)
+		}
+		if name, isConstant := variableOf(n); isConstant {
+			names = append(names, name)
 		}
 	})
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
-// variableOf returns the name in a call of "env" with a constant.
-func variableOf(call *parse.CommandNode) (name string, isConstant bool) {
-	if len(call.Args) == 2 && isFunction(call.Args[0], "env") {
-		if text, isText := call.Args[1].(*parse.StringNode); isText {
+func isFormatting(call *parse.CommandNode) bool {
+	return isFunction(call.Args[0], "printf") || isFunction(call.Args[0], "print")
+}
+
+// variableOf returns the name in env "NAME" or "NAME" | env.
+func variableOf(n parse.Node) (name string, isConstant bool) {
+	var call []parse.Node
+	switch n := n.(type) {
+	case *parse.CommandNode:
+		call = n.Args
+	case *parse.PipeNode:
+		if n != nil && len(n.Cmds) > 1 {
+			call = slices.Concat(n.Cmds[1].Args, n.Cmds[0].Args)
+		}
+	}
+	if len(call) == 2 && isFunction(call[0], "env") {
+		if text, isText := call[1].(*parse.StringNode); isText {
 			return text.Text, true
 		}
 	}
@@ -133,7 +152,7 @@ func variableOf(call *parse.CommandNode) (name string, isConstant bool) {
 }
 
 // checkVariables returns an error if the template needs one of the unset variables. A computed name
-// does not count, because the survey cannot tell whether the template tests it.
+// does not count: it may come from a member, whose join would then freeze the file.
 func (s *survey) checkVariables(unset map[string]bool) error {
 	for _, name := range slices.Sorted(maps.Keys(unset)) {
 		if s.namedVariables[name] && !s.testedVariables[name] {

@@ -13,6 +13,8 @@ type RenderReport struct {
 	File, Problem string
 	// IsRejected reports that Problem is a failure to write File, or to reload its program.
 	IsRejected bool `codec:",omitempty"`
+	// Warning says what File ignores although it is current, such as an edit of its template.
+	Warning string `codec:",omitempty"`
 	// Lists has the services that the template uses, by name.
 	Lists map[string]RenderedList `codec:",omitempty"`
 	// HasLists is false if the client cannot confirm a drain.

@@ -92,6 +92,7 @@ func (f *renderedFiles) take(connection context.Context, from rpc.RenderClient, 
 	next := &renderReport{RenderReport: report, from: from, closed: connection.Done(), at: now, staleAt: now}
 	next.File = strings.ToValidUTF8(report.File, "\ufffd")
 	next.Problem = strings.Clone(report.Problem[:min(len(report.Problem), renderTextBytesMax)])
+	next.Warning = strings.Clone(report.Warning[:min(len(report.Warning), renderTextBytesMax)])
 	next.Lists = limitLists(report.Lists, next.trust())
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -207,6 +208,9 @@ func (r *renderReport) finding(now time.Time) doctor.Check {
 		if r.IsRejected {
 			c.Code = "list-rejected"
 		}
+	case r.Warning != "":
+		c.Text = fmt.Sprintf("%s has the current servers, but ignores a change: %s", file, journal.QuoteUnprintable(r.Warning))
+		c.Code, c.Remedy = "list-current", seeStaleLists
 	default:
 		c.Code, c.Result, c.Text = "list-current", doctor.OK, "serf render keeps "+file+" current"
 	}
