@@ -60,6 +60,18 @@ func TestAgentThatExitsDuringAChangeGivesStatus2(t *testing.T) {
 	}
 }
 
+func TestDeletionOfAnUnsetNameGetsAWarning(t *testing.T) {
+	addr := fakeAgent(t, rpc.ServerConfig{Values: fakeValues(func(context.Context) (rpc.ValueResult, error) {
+		return rpc.ValueResult{Confirmed: true}, nil
+	})})
+	for name, want := range map[string]bool{"x": false, "typo": true} {
+		_, stderr, status := runOn(addr, false, "values", "-delete", name)
+		if status != 0 || strings.Contains(stderr, "is not set") != want {
+			t.Errorf("%s: got status %d with %q", name, status, stderr)
+		}
+	}
+}
+
 func TestListedValuesStayText(t *testing.T) {
 	stdout, _, status := runOn(fakeAgent(t, rpc.ServerConfig{Values: fakeValues(nil)}), true, "values")
 	if status != 0 || !strings.HasPrefix(stdout, "x  ") || strings.ContainsAny(stdout, "\x1b\u202e") {
