@@ -28,10 +28,15 @@ type shopSite struct {
 // host has the archives v1, v2 and broken.
 func (s *site) startShop(n int) *shopSite {
 	s.Helper()
+	return s.startShopBehind(n, nginxRecipe, haproxyRecipe, caddyRecipe, traefikRecipe)
+}
+
+func (s *site) startShopBehind(n int, recipes ...string) *shopSite {
+	s.Helper()
 	s.replaceInBlocks("http=/healthz", strings.TrimSpace(s.printed(applicationRecipe, "http=")))
 	s.replaceInBlocks("port_http=80\n", "port_http=8000\n")
 	w := &shopSite{wholeSite: &wholeSite{site: s}}
-	w.addOneBalancerOfEachKind()
+	w.addBalancers(recipes...)
 	w.ci = s.newHost("ci")
 	w.signer = w.ci.sh(s.printed(deployRecipe, "ssh-keygen"))
 	w.serveArchives()
@@ -51,7 +56,12 @@ func (s *site) startShop(n int) *shopSite {
 
 func (w *wholeSite) addOneBalancerOfEachKind() {
 	w.Helper()
-	for _, recipe := range []string{nginxRecipe, haproxyRecipe, caddyRecipe, traefikRecipe} {
+	w.addBalancers(nginxRecipe, haproxyRecipe, caddyRecipe, traefikRecipe)
+}
+
+func (w *wholeSite) addBalancers(recipes ...string) {
+	w.Helper()
+	for _, recipe := range recipes {
 		if _, err := exec.LookPath("traefik"); err != nil && recipe == traefikRecipe {
 			w.Logf("the site has no Traefik: %v", err)
 			continue

@@ -32,9 +32,10 @@ const (
 // The pages of testdata/shop.
 const (
 	homePage  = "/"
-	orderPage = "/order" // takes a POST
-	slowPage  = "/slow"  // takes 2 s
-	dropPage  = "/drop"  // closes the connection without a response
+	orderPage = "/order"     // takes a POST
+	payPage   = "/order/pay" // takes a POST, and 200 ms
+	slowPage  = "/slow"      // takes 2 s
+	dropPage  = "/drop"      // closes the connection without a response
 )
 
 // visit is one request of a browser.
@@ -147,7 +148,7 @@ func choosePage(n int, random *rand.Rand) string {
 func browse(ctx context.Context, browser *http.Client, page string) (string, error) {
 	method, form := http.MethodGet, ""
 	token := strings.Repeat("x", 64)
-	if page == orderPage {
+	if page == orderPage || page == payPage {
 		method, form = http.MethodPost, "item=tea&csrfmiddlewaretoken="+token
 	}
 	request, err := http.NewRequestWithContext(ctx, method, "https://"+shopName+page, strings.NewReader(form))

@@ -20,6 +20,11 @@ def order(request):
     return HttpResponse(ORIGIN, status=200 if request.POST.get("item") else 400)
 
 
+def order_with_payment(request):
+    time.sleep(0.2)
+    return order(request)
+
+
 def slow(request):
     time.sleep(2)
     return HttpResponse(ORIGIN)
@@ -57,6 +62,7 @@ def upload(request):
 urlpatterns = [
     path("", page),
     path("order", order),
+    path("order/pay", order_with_payment),
     path("slow", slow),
     path("drop", drop),
     path("export", export),
