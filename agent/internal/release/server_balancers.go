@@ -20,6 +20,9 @@ const (
 	// confirmationTimeout is how long a drained server waits. A reload may take 30 s, and may have
 	// to wait for an earlier one.
 	confirmationTimeout = 45 * time.Second
+	// queueTimeMax is how long a drained server whose check times out may work off its queue. A load
+	// balancer lists no slower server.
+	queueTimeMax = 30 * time.Second
 	// notableWait is the wait after which Progress names the load balancer.
 	notableWait = 5 * time.Second
 )
@@ -123,7 +126,7 @@ func (s *Server) awaitDrain(now time.Time) {
 	if !s.needsBalancers() {
 		c.round = nil
 		// The way back from a version that hangs must not wait.
-		mayHaveQueue := now.Sub(s.busyAt) < j.release.Drain && !s.goesBack()
+		mayHaveQueue := now.Sub(s.busyAt) < j.release.Drain && now.Sub(j.since) < max(j.release.Drain, queueTimeMax) && !s.goesBack()
 		if now.Sub(s.announcedAt) >= j.release.Drain && now.Sub(c.confirmedAt) >= j.release.Drain && !mayHaveQueue {
 			j.enter(now, storing)
 		}

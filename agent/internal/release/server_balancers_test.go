@@ -162,6 +162,14 @@ func TestWayBackNeverWaitsForABalancer(t *testing.T) {
 	}
 }
 
+func TestDrainOfABusyServerLastsWhileItsQueueMayRemain(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.isBroken, b.host.MayBeBusy = true, true
+	b.run(2 * time.Minute)
+	b.startDrain(releaseOf(2))
+	want(t, "the wait", b.awaitScript().Round(sec), queueTimeMax)
+}
+
 // A load balancer keeps a server whose check times out in a traffic peak.
 func TestBusyServerIsDrainedExceptInARollback(t *testing.T) {
 	for purpose, isDrained := range map[Purpose]bool{releaseOf(2).Purpose: true, ForRollback: false} {
