@@ -90,7 +90,7 @@ var trialMembers = []struct {
 		"swim/internal/local/local.go": {"accuser string) {\n", "accuser string) {\nif true {\nreturn\n}\n"},
 	}, []int{3}},
 	{"drops events and queries", map[string][]string{
-		"membership/dispatch.go": {"err = c.queries.OnMessage(now, b)", ""},
+		"membership/dispatch.go": {"err = c.queries.OnMessageAfter(now, b, min(c.waited, c.node.Waited()))", ""},
 		"eventbus/user.go":       {"gossip bool) (Arrival, error) {\n", "gossip bool) (Arrival, error) {\nif true {\nreturn Arrival{}, nil\n}\n"},
 	}, []int{4, 6}},
 	{"has no suspicions", map[string][]string{

@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -245,12 +246,14 @@ func TestAdvertisedNetwork(t *testing.T) {
 			seed, a := w.start(1)[0], w.addWithSingleAddress()
 			installPodman(a)
 			w.Join(a)
-			a.AwaitLog(w, "restart this agent with -advertise="+a.Bind+"\n")
-			remedy := w.diagnose(a, "^fail bridge: ")
-			w.follow("which must not contain 10.88.0.1")
-			testutil.Want(w, "offers of a network", strings.Count(remedy, "(or -advertise"), 0)
-			w.moveOffBridge(seed, a, w.flag(remedy, "-advertise"))
-			w.cured(a)
+			a.AwaitLog(w, "advertised address changed to "+a.Host.Addr+" (was 10.88.0.1")
+			w.awaitFinding(a, "it would announce 10.88.0.1")
+			process.Eventually(w, "the seed lists the new address", func() error {
+				if list := seed.MustRun(w, "members", "-status=alive"); !strings.Contains(list, a.Bind) {
+					return errors.New(list)
+				}
+				return nil
+			})
 		},
 		"selected-address": func(w *world) {
 			a := w.addRented("-advertise=10.0.0.0/8")

@@ -77,6 +77,7 @@ func TestRisksOfARestart(t *testing.T) {
 		"unsaved-tags": func(w *world) {
 			a, _ := w.startLimited(joins+`, "tags": {"port_http": "80", "dc": "a", "v": "1"}`, "-check=http=exec:true")
 			w.risks(a)
+			w.Agents[0].MustRun(w, "tags", "-set", "port_http=80") // another server stays in service
 			a.MustRun(w, "tags", "-set", "drain_http=disk", "-delete", "dc")
 			w.risks(a, "tags: dc, drain_http; that ends a drain")
 			w.follow("write the present tags to the configuration")

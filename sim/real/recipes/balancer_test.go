@@ -170,22 +170,22 @@ func checkRejectedTemplate(lb *balancer, tr *traffic) {
 	const template = "/etc/serf/render/nginx.tmpl"
 	page, err := os.ReadFile("../../../docs/reference/render.md")
 	testutil.Require(lb.t, err)
-	steps := regexp.MustCompile("To apply the template, run\\s`(.+?)`[^`]+`(.+?)`").FindStringSubmatch(string(page))
-	if steps == nil {
-		lb.t.Fatal("the page has no commands that apply and test a template")
+	step := regexp.MustCompile("To apply the template, run\\s`(.+?)`").FindStringSubmatch(string(page))
+	if step == nil {
+		lb.t.Fatal("the page has no command that applies a template")
 	}
-	reload, test := steps[1], steps[2]+" 2>&1"
+	reload := step[1]
 
 	correct := lb.read(template)
 	lb.write(template, strings.Replace(correct, "server {{", "srever {{", 1))
 	lb.sh(reload)
-	lb.awaitRenderLog(`cannot reload.*unknown directive`)
-	lb.expect(test, 1, `unknown directive "srever" in `+lb.list)
+	lb.awaitRenderLog(`cannot reload.*unknown directive.*the previous file is restored`)
+	lb.await("nginx -t 2>&1", "test is successful")
 	tr.awaitServers("web2")
 
 	lb.write(template, correct)
 	lb.sh(reload)
-	lb.await(test, "test is successful")
+	lb.awaitRenderLog(`resolved: cannot reload.*unknown directive`)
 }
 
 // The template names an application that no server has yet.
