@@ -104,6 +104,7 @@ func TestEachCommandWithJSONIsCompared(t *testing.T) {
 	testutil.Require(t, err)
 	testutil.Require(t, json.Unmarshal(out, &commands))
 	compared := []string{"leave", "monitor", "release"}
+	compared = append(compared, "values") // the last release lacks it
 	for _, line := range jsonLines {
 		compared = append(compared, strings.Fields(line)[0])
 	}
