@@ -39,7 +39,7 @@ func (h *Handlers) backlog(since time.Time) (n int, changed <-chan struct{}) {
 	for _, q := range slices.Concat(h.removedQueues, h.queues) {
 		for _, j := range slices.Concat(q.begun, q.waiting) {
 			isEarlier := !j.begun.IsZero() && j.begun.Before(since)
-			if !j.forRun && j.event.Type == eventbus.User && !isEarlier {
+			if j.arrival != nil && j.event.Type == eventbus.User && !isEarlier {
 				n++
 			}
 		}

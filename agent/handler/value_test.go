@@ -128,3 +128,13 @@ func TestInvalidValueHandlersAreRejected(t *testing.T) {
 	_, err := ParseAll([]string{"value:x=a", "run:x=b", "release:x=c"})
 	testutil.Require(t, err)
 }
+
+func TestRunningValueScriptIsNoBacklogOfEvents(t *testing.T) {
+	withValueHandlers(t, Options{}, "value:x=s", func(w *valueWorld) {
+		w.apply("on")
+		synctest.Wait()
+		began := time.Now()
+		w.AwaitUserEvents(w.t.Context())
+		testutil.Want(w.t, "the wait", time.Since(began), 0)
+	})
+}
