@@ -159,6 +159,8 @@ func testNginx(s *site) {
 	tr.awaitServers("web1")
 	lb.sh("rm /etc/nginx/conf.d/clash.conf")
 	tr.awaitServers("web2")
+	// Until this load is confirmed, a typo would restore the list before it.
+	lb.awaitRenderLog("resolved: cannot reload.*has no new child")
 
 	checkRejectedTemplate(lb, tr)
 }
