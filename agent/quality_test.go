@@ -174,9 +174,14 @@ func TestSurvivorsOfAPowerCutTrustTheirView(t *testing.T) {
 			cut()
 			for range 180 {
 				w.Pass(time.Second)
-				for _, a := range w.Agents[:2] {
+				for i, a := range w.Agents[:2] {
 					if v := a.RatedView(); v.Doubt(1) != nil {
 						t.Fatalf("%d members: the view is %v with %v missing", n, v.Quality, v.Missing)
+					}
+					// By chance, a survivor can get no packet at all for 3 s, which looks like an outage of
+					// its own. These packets prevent that, and are not replies.
+					if err := a.SendDatagram(t.Context(), w.Agents[1-i].Name(), []byte("x")); err != nil {
+						t.Fatal(err)
 					}
 				}
 			}
