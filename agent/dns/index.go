@@ -16,12 +16,13 @@ import (
 
 // index finds members by name, tag and service. A search through the whole list takes a millisecond
 // in a cluster of 10,000 members. All names, keys and values are in lower case. The lists must not
-// be modified.
+// be modified. The sets contain positions in alive.
 type index struct {
 	alive []*eventbus.Member
 	names map[string][]*eventbus.Member // members that have not left, or may be restarting
-	tags  map[string][]*eventbus.Member // alive members by VALUE.KEY; both can contain dots
-	ports map[string][]*eventbus.Member // alive members by service
+	tags  map[string]set                // by VALUE.KEY; both can contain dots
+	ports map[string]set                // by service
+	types map[dnsmessage.Type]set       // by the type of the address record
 	// Names that exist in DNS because they are the end of longer ones, such as example.com for the
 	// member web.example.com.
 	nameEnds, tagEnds, portEnds map[string]bool
@@ -77,8 +78,8 @@ func indexOf(view agent.RatedView, seed maphash.Seed) *index {
 
 func newIndex(members []*eventbus.Member) *index {
 	x := &index{
-		names: make(map[string][]*eventbus.Member), tags: make(map[string][]*eventbus.Member),
-		ports: make(map[string][]*eventbus.Member), portEnds: make(map[string]bool),
+		names: make(map[string][]*eventbus.Member), tags: make(map[string]set),
+		ports: make(map[string]set), types: make(map[dnsmessage.Type]set), portEnds: make(map[string]bool),
 		nameEnds: make(map[string]bool), tagEnds: make(map[string]bool), families: make(map[dnsmessage.Type]bool),
 	}
 	for _, m := range members {
@@ -87,11 +88,9 @@ func newIndex(members []*eventbus.Member) *index {
 			x.addName(m)
 		}
 		if m.Status == eventbus.StatusAlive {
-			x.alive = append(x.alive, m)
-			x.addTags(m)
+			x.addAlive(m)
 		}
 	}
-	x.ports["serf"] = x.alive
 	return x
 }
 
@@ -101,19 +100,21 @@ func (x *index) addName(m *eventbus.Member) {
 	eachEnd(name, func(end string) { x.nameEnds[end] = true })
 }
 
-func (x *index) addTags(m *eventbus.Member) {
+func (x *index) addAlive(m *eventbus.Member) {
+	position, kind := len(x.alive), typeOf(m.Addr.Addr())
+	x.alive = append(x.alive, m)
+	x.types[kind] = x.types[kind].with(position)
+	x.ports["serf"] = x.ports["serf"].with(position)
 	for k, v := range m.Tags {
 		key, value := lower(k), lower(v)
 		if name, _ := tagOf(m, key); name != k {
 			continue // another tag differs only in case
 		}
 		name := strings.TrimPrefix(value+"."+key, ".")
-		if list := x.tags[name]; len(list) == 0 || list[len(list)-1] != m {
-			x.tags[name] = append(list, m)
-		}
+		x.tags[name] = x.tags[name].with(position)
 		eachEnd(name, func(end string) { x.tagEnds[end] = true })
 		if service, ok := servicetag.CutPortKey(key); ok && service != "serf" && portOf(m, service) != 0 {
-			x.ports[service] = append(x.ports[service], m)
+			x.ports[service] = x.ports[service].with(position)
 			eachEnd(service, func(end string) { x.portEnds[end] = true })
 		}
 	}

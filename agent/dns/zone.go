@@ -1,7 +1,9 @@
 package dns
 
 import (
+	"cmp"
 	"encoding/hex"
+	"iter"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -46,7 +48,7 @@ type answer struct {
 	related []dnsmessage.Resource // addresses of the targets in records
 	partial bool                  // not all records fit
 	// group are the alive members that the name of a tag or service stands for.
-	group []*eventbus.Member
+	group set
 }
 
 // contains reports whether a name is in the domain. It returns the part before the domain in lower
@@ -80,7 +82,9 @@ func (z *zone) answer(q dnsmessage.Question, rest string) answer {
 	before, kind := cutLast(rest)
 	switch {
 	case kind == "ns" && before == "":
-		return z.addresses(q, []*eventbus.Member{z.local})
+		a := z.addresses(q, slices.Values([]*eventbus.Member{z.local}))
+		a.exists = true
+		return a
 	case kind == "addr":
 		return z.encodedAddress(q, before)
 	case kind == "node":
@@ -126,8 +130,8 @@ func (z *zone) soa() dnsmessage.Resource {
 // node answers questions for a member by its name, which can contain dots.
 func (z *zone) node(q dnsmessage.Question, name string) answer {
 	found := z.names[name]
-	a := z.addresses(q, found)
-	a.exists = a.exists || name == "" || z.nameEnds[name]
+	a := z.addresses(q, slices.Values(found))
+	a.exists = len(found) > 0 || name == "" || z.nameEnds[name]
 	if q.Type == dnsmessage.TypeTXT {
 		for _, m := range found {
 			if texts := tagTexts(m.Tags); len(texts) > 0 {
@@ -151,9 +155,14 @@ func tagTexts(tags map[string]string) []string {
 }
 
 // group answers questions for the addresses of the members with a tag or service.
-func (z *zone) group(q dnsmessage.Question, members []*eventbus.Member) answer {
-	a := z.addresses(q, members)
-	a.group = members
+func (z *zone) group(q dnsmessage.Question, members set) answer {
+	candidates := members
+	if q.Type != dnsmessage.TypeALL {
+		// Resolvers ask for both families. The unused one must not cause a search of all members.
+		candidates = members.intersect(z.types[q.Type])
+	}
+	a := z.addresses(q, pick(z.alive, candidates))
+	a.exists, a.group = len(members) > 0, members
 	return a
 }
 
@@ -169,8 +178,11 @@ func (z *zone) isDoubtful(q dnsmessage.Question, rest string, a answer) bool {
 		return false
 	case len(a.records) == 0: // some resolvers fail if only the question for an unused family does
 		return z.families[q.Type]
-	case slices.ContainsFunc(a.group, func(m *eventbus.Member) bool { return m.Name == z.local.Name }):
-		return false // an agent always serves its own services
+	}
+	for m := range pick(z.alive, a.group) {
+		if m.Name == z.local.Name {
+			return false // an agent always serves its own services
+		}
 	}
 	others := *z
 	others.index = z.missing
@@ -180,29 +192,25 @@ func (z *zone) isDoubtful(q dnsmessage.Question, rest string, a answer) bool {
 // srv answers questions for _SERVICE._tcp or _SERVICE._udp, followed by base, which is empty or a
 // tag. service is empty if the name contains only the protocol.
 func (z *zone) srv(q dnsmessage.Question, service, base string) answer {
-	members := z.alive
-	if service != "" {
-		members = z.ports[service]
-	}
+	members := z.ports[cmp.Or(service, "serf")] // all members offer the service serf
 	if base != "" {
 		text, isTag := strings.CutSuffix(base, ".tag")
 		if !isTag || !strings.Contains(text, ".") {
 			return answer{}
 		}
-		members = z.tags[text]
-		if service != "" {
-			members = slices.DeleteFunc(slices.Clone(members), func(m *eventbus.Member) bool { return portOf(m, service) == 0 })
-		}
+		members = members.intersect(z.tags[text])
 	}
 	a := answer{exists: len(members) > 0}
 	if q.Type != dnsmessage.TypeSRV || service == "" {
 		return a
 	}
 	a.group = members
-	members, a.partial = z.choose(members, func(m *eventbus.Member) int {
+	chosen, partial := z.choose(pick(z.alive, members), func(m *eventbus.Member) int {
 		return srvHeadBytes + int(z.host(m).Length) + 1 // targets are not compressed
 	})
-	for _, m := range members {
+	a.partial = partial
+	a.records, a.related = slices.Grow(a.records, len(chosen)), slices.Grow(a.related, len(chosen))
+	for _, m := range chosen {
 		target := z.host(m)
 		a.records = append(a.records, z.record(q.Name, &dnsmessage.SRVResource{Weight: 1, Port: portOf(m, service), Target: target}))
 		a.related = append(a.related, z.address(target, m.Addr.Addr()))
@@ -228,11 +236,10 @@ func (z *zone) encodedAddress(q dnsmessage.Question, text string) answer {
 	return a
 }
 
-// addresses answers questions for a name that stands for members.
-func (z *zone) addresses(q dnsmessage.Question, members []*eventbus.Member) answer {
-	a := answer{exists: len(members) > 0}
+// addresses returns the records for a name that stands for members. The caller sets exists.
+func (z *zone) addresses(q dnsmessage.Question, members iter.Seq[*eventbus.Member]) answer {
 	seen := make(map[netip.Addr]bool) // members can share a host
-	members, a.partial = z.choose(members, func(m *eventbus.Member) int {
+	chosen, partial := z.choose(members, func(m *eventbus.Member) int {
 		addr := m.Addr.Addr().Unmap()
 		if !matches(q.Type, typeOf(addr)) || seen[addr] {
 			return 0
@@ -240,7 +247,8 @@ func (z *zone) addresses(q dnsmessage.Question, members []*eventbus.Member) answ
 		seen[addr] = true
 		return addr.BitLen() / 8
 	})
-	for _, m := range members {
+	a := answer{records: make([]dnsmessage.Resource, 0, len(chosen)), partial: partial}
+	for _, m := range chosen {
 		a.records = append(a.records, z.address(q.Name, m.Addr.Addr()))
 	}
 	return a
@@ -259,9 +267,9 @@ func matches(asked, t dnsmessage.Type) bool { return asked == t || asked == dnsm
 
 // choose returns the first members whose records fit, in random order, so that clients share the
 // load. dataBytes returns the length of the data in the record of a member, or 0 if it has none.
-func (z *zone) choose(members []*eventbus.Member, dataBytes func(*eventbus.Member) int) (some []*eventbus.Member, partial bool) {
+func (z *zone) choose(members iter.Seq[*eventbus.Member], dataBytes func(*eventbus.Member) int) (some []*eventbus.Member, partial bool) {
 	room := z.room
-	for _, m := range members {
+	for m := range members {
 		n := dataBytes(m)
 		if n == 0 {
 			continue
