@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"serf/agent/internal/control"
 	"serf/eventbus"
@@ -20,6 +21,10 @@ type filter []condition
 type condition struct {
 	of func(*eventbus.Member) string
 	re *regexp.Regexp
+	// isLiteral reports that re matches only text, as for most names and tags. A comparison takes
+	// a fraction of the time of re.
+	isLiteral bool
+	text      string
 }
 
 const (
@@ -39,7 +44,9 @@ func newFilter(q filterRequest) (f filter, err error) {
 	add := func(expr string, of func(*eventbus.Member) string) {
 		if err == nil {
 			re, cost, invalid := compileFilter(expr, left)
-			f, left, err = append(f, condition{of, re}), left-cost, invalid
+			// In an expression, the replacement character also matches invalid UTF-8.
+			isLiteral := regexp.QuoteMeta(expr) == expr && !strings.ContainsRune(expr, utf8.RuneError)
+			f, left, err = append(f, condition{of, re, isLiteral, expr}), left-cost, invalid
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(q.Tags)) {
@@ -82,9 +89,13 @@ func compileFilter(expr string, costMax int) (re *regexp.Regexp, cost int, err e
 // with now, or when ctx ends.
 func (f filter) pass(ctx context.Context, members []*eventbus.Member, now func() time.Time) (passed []*eventbus.Member, err error) {
 	began := now()
+	canBeSlow := slices.ContainsFunc(f, func(c condition) bool { return !c.isLiteral })
 	for i, m := range members {
 		if f.match(m) {
 			passed = append(passed, m)
+		}
+		if !canBeSlow {
+			continue // reading the clock would take most of the time
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
@@ -98,7 +109,19 @@ func (f filter) pass(ctx context.Context, members []*eventbus.Member, now func()
 
 // match reports whether m matches. A missing tag counts as empty.
 func (f filter) match(m *eventbus.Member) bool {
-	return !slices.ContainsFunc(f, func(c condition) bool { return !c.re.MatchString(c.of(m)) })
+	for i := range f {
+		if !f[i].match(m) {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *condition) match(m *eventbus.Member) bool {
+	if c.isLiteral {
+		return c.of(m) == c.text
+	}
+	return c.re.MatchString(c.of(m))
 }
 
 // MatchMembers returns the members that match the regular expressions name, status and tags, as in

@@ -69,6 +69,20 @@ func TestFilterTimeIsLimited(t *testing.T) {
 	}
 }
 
+func TestLiteralFiltersMatchLikeExpressions(t *testing.T) {
+	texts := []string{"", "web", "Web", "web1", "aweb", "web\n", "w.b", "web|db", "web-1 a", "é", "\uFFFD", "\xff"}
+	for _, expr := range texts {
+		re, wantErr := CompileFilter(expr)
+		for _, value := range texts {
+			members := []*eventbus.Member{{Tags: map[string]string{"role": value}}}
+			got, err := MatchMembers(t.Context(), members, "", "", map[string]string{"role": expr})
+			if (err == nil) != (wantErr == nil) || (err == nil && (len(got) == 1) != re.MatchString(value)) {
+				t.Errorf("%q for the value %q: got %d members, %v", expr, value, len(got), err)
+			}
+		}
+	}
+}
+
 // BenchmarkFilter matches an expression with five hundred names against the largest member table.
 func BenchmarkFilter(b *testing.B) {
 	members := manyMembers(1 << 16)
