@@ -3,9 +3,12 @@ package rpc
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
+
+	"serf/swim/msgpack"
 )
 
 // counters count rejected clients and requests, and dropped records, of all clients of a server.
@@ -96,4 +99,41 @@ func (s *Server) Stats() map[string]map[string]string {
 		all["rpc_clients"] = clients
 	}
 	return all
+}
+
+// appendStats appends the groups in the order of their names. Monitoring programs request them all
+// day, and the library's reflection would add a fifth to the time of a request.
+func appendStats(dst []byte, stats statsReply) []byte {
+	dst = msgpack.AppendMap(dst, len(stats))
+	for _, name := range slices.Sorted(maps.Keys(stats)) {
+		dst = appendTextMap(msgpack.AppendStr8String(dst, name), stats[name])
+	}
+	return dst
+}
+
+// readStats decodes a statsReply whose shape was checked.
+func readStats(b []byte) (statsReply, error) {
+	r := msgpack.NewReader(b)
+	return readMap(&r, func(r *msgpack.Reader) (map[string]string, error) { return readMap(r, readText) })
+}
+
+func readText(r *msgpack.Reader) (string, error) {
+	b, err := r.Bytes()
+	return string(b), err
+}
+
+func readMap[V any](r *msgpack.Reader, readValue func(*msgpack.Reader) (V, error)) (map[string]V, error) {
+	if r.IsNil() {
+		return nil, nil
+	}
+	const reservedMax = 64 // the keys of a long map may all be equal
+	n, err := r.Map()
+	m := make(map[string]V, min(n, reservedMax))
+	for ; n > 0 && err == nil; n-- {
+		var key string
+		if key, err = readText(r); err == nil {
+			m[key], err = readValue(r)
+		}
+	}
+	return m, err
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bytes"
 	"net"
 	"reflect"
 	"strconv"
@@ -8,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"serf/agent/journal"
 	"serf/eventbus"
@@ -153,3 +156,24 @@ type addressOf string
 
 func (addressOf) Network() string  { return "tcp" }
 func (a addressOf) String() string { return string(a) }
+
+func TestStatsAreEncodedAndDecodedAsByTheLibrary(t *testing.T) {
+	type viaLibrary statsReply
+	rapid.Check(t, func(t *rapid.T) {
+		text := rapid.StringN(0, 300, -1)
+		stats := rapid.MapOf(text, rapid.MapOfN(text, text, 0, 40)).Draw(t, "stats")
+		b := encode(viaLibrary(stats))
+		if got := encode(stats); !bytes.Equal(got, b) {
+			t.Errorf("got the bytes %q, want %q", got, b)
+		}
+		if got, err := decode[statsReply](b); err != nil || !reflect.DeepEqual(got, stats) {
+			t.Errorf("got %q, %v, want %q", got, err, stats)
+		}
+	})
+	for _, b := range []string{"\xc0", "\x81\xa1a\xc0", "\x81\xa1a\x81\xa1b\xc0", "\x81\xa1a\x81\xa1b\xc4\x01c", "\x81\xa1a\x81\xa1b\x01", "\x82\xa1a\x80"} {
+		want, wantErr := decode[viaLibrary]([]byte(b))
+		if got, err := decode[statsReply]([]byte(b)); (err == nil) != (wantErr == nil) || !reflect.DeepEqual(got, statsReply(want)) {
+			t.Errorf("%q: got %q, %v, want %q, %v", b, got, err, want, wantErr)
+		}
+	}
+}
