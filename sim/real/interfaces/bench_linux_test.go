@@ -20,28 +20,44 @@ func TestMain(m *testing.M) {
 	process.Suite{}.Main(process.WithEmptyHome(m.Run))
 }
 
+// initialSync is the time after a join until an agent has stopped repeating push/pulls.
+const initialSync = 15 * time.Second
+
+func (s *site) has(k call) bool { return s.isOurs || k.traits&shared != 0 }
+
 // measure repeats a call while more returns true, and returns the mean of its processor time.
 func (s *site) measure(t testing.TB, k call, more func() bool) time.Duration {
-	s.agent.drainGossip(t)
-	c := &client{site: s, t: t, target: s.agent, rpc: s.agent.dial(t)}
-	defer func() { _ = c.rpc.Close() }()
-	total := -s.used(t)
-	for ; more(); c.count++ {
-		if k.traits&stopsAgent == 0 {
-			testutil.Require(t, k.run(c))
-			continue
-		}
-		total += s.used(t)
-		s.spare = s.startAgent(t)
-		s.spare.drainGossip(t)
-		_ = c.rpc.Close()
-		c.target, c.rpc = s.spare, s.spare.dial(t)
-		total -= s.used(t)
-		testutil.Require(t, k.run(c))
-		_, err := s.spare.Wait(process.Timeout)
-		testutil.Require(t, err)
+	c := &client{site: s, t: t}
+	if k.traits&stopsAgent == 0 {
+		total := c.timeOf(s.agent, func() {
+			for ; more(); c.count++ {
+				testutil.Require(t, k.run(c))
+			}
+		})
+		return total / time.Duration(c.count)
 	}
-	return (total + s.used(t)) / time.Duration(c.count)
+	var total time.Duration
+	for ; more(); c.count++ {
+		if len(s.spares) == 0 {
+			s.spares = append(s.spares, s.startAgent(t))
+		}
+		total += c.timeOf(s.spares[0], func() {
+			testutil.Require(t, k.run(c))
+			testutil.Require(t, errorOf(c.target.Wait(process.Timeout)))
+		})
+		s.spares = s.spares[1:]
+	}
+	return total / time.Duration(c.count)
+}
+
+// timeOf connects to an agent, and returns the processor time that f takes.
+func (c *client) timeOf(target *agent, f func()) time.Duration {
+	target.drainGossip(c.t)
+	c.target, c.rpc = target, target.dial(c.t)
+	defer c.rpc.Close()
+	before := target.used(c.t)
+	f()
+	return target.used(c.t) - before
 }
 
 // BenchmarkInterface runs each call with both sizes, and with both programs one after the other.
@@ -59,12 +75,17 @@ func BenchmarkInterface(b *testing.B) {
 			variants = append(variants, variant{name + ",hashicorp", startSite(b, false, members)})
 		}
 	}
-	for _, v := range variants {
-		time.Sleep(time.Until(v.agent.startedAt.Add(initialSync)))
-	}
 	for _, k := range allCalls() {
 		for _, v := range variants {
-			if v.isOurs || k.traits&shared != 0 {
+			if k.traits&stopsAgent != 0 && v.has(k) {
+				v.spares = append(v.spares, v.startAgent(b))
+			}
+		}
+	}
+	time.Sleep(initialSync)
+	for _, k := range allCalls() {
+		for _, v := range variants {
+			if v.has(k) {
 				b.Run(k.name+"/"+v.name, func(b *testing.B) {
 					b.ReportMetric(float64(v.measure(b, k, b.Loop)), "cpu-ns/op")
 				})

@@ -26,8 +26,6 @@ const (
 	token      = "0123456789abcdef"
 	// localQuery is the name of a query to which the mocks do not respond.
 	localQuery = "local"
-	// initialSync is the time after a join in which an agent repeats push/pulls.
-	initialSync = 10 * time.Second
 )
 
 // site is a real agent among mock members.
@@ -40,13 +38,13 @@ type site struct {
 	dir     string // has the files of commands
 	probed  string // name of a member whose coordinate the agent knows
 	agent   *agent
-	spare   *agent // another agent among the same mocks, for calls that start or stop one
+	// spares are further agents among the same mocks, for calls that stop one.
+	spares []*agent
 }
 
 type agent struct {
 	*process.Agent
 	http, dns string // addresses
-	startedAt time.Time
 }
 
 func startSite(t testing.TB, isOurs bool, members int) *site {
@@ -84,7 +82,7 @@ func (s *site) startMocks(t testing.TB) {
 func (s *site) startAgent(t testing.TB) *agent {
 	addrs, err := process.FreeAddresses(s.subnet+".1", 4)
 	testutil.Require(t, err)
-	a := &agent{http: addrs[2], dns: addrs[3], startedAt: time.Now(), Agent: &process.Agent{
+	a := &agent{http: addrs[2], dns: addrs[3], Agent: &process.Agent{
 		Path: s.path, Node: "real", Bind: addrs[0], RPC: addrs[1],
 		Args: []string{
 			"agent", "-node=real", "-bind=" + addrs[0], "-rpc-addr=" + addrs[1], "-join=" + s.seed, "-encrypt=" + primaryKey,
@@ -131,15 +129,13 @@ func (a *agent) drainGossip(t testing.TB) {
 }
 
 // used returns the processor time of this process, of its children that have exited, and of the
-// site's running agents. Unlike /proc/PID/stat, these clocks can resolve a short call.
-func (s *site) used(t testing.TB) (total time.Duration) {
-	for _, a := range []*agent{s.agent, s.spare} {
-		if a != nil && a.Running() {
-			const schedulerClock = 2 // see clock_getcpuclockid(3)
-			var now unix.Timespec
-			testutil.Require(t, unix.ClockGettime(int32(^a.PID()<<3|schedulerClock), &now))
-			total += time.Duration(now.Nano())
-		}
+// agent. Unlike /proc/PID/stat, these clocks can resolve a short call.
+func (a *agent) used(t testing.TB) (total time.Duration) {
+	if a.Running() {
+		const schedulerClock = 2 // see clock_getcpuclockid(3)
+		var now unix.Timespec
+		testutil.Require(t, unix.ClockGettime(int32(^a.PID()<<3|schedulerClock), &now))
+		total += time.Duration(now.Nano())
 	}
 	for _, who := range []int{unix.RUSAGE_SELF, unix.RUSAGE_CHILDREN} {
 		var usage unix.Rusage
