@@ -61,7 +61,7 @@ func commandCalls() []call {
 	}
 }
 
-// command returns a command whose standard output is discarded, and whose errors go to stderr.
+// command returns the command for a line. Its standard output is discarded.
 func (c *client) command(ctx context.Context, line string, stderr *process.Output) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.path, strings.Fields(c.expand(line))[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stderr = c.dir, append(os.Environ(), "SERF_RPC_ADDR="+c.target.RPC), stderr

@@ -1,7 +1,9 @@
 package interfaces
 
 import (
+	"encoding/binary"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"time"
@@ -29,6 +31,7 @@ func dnsCalls() []call {
 		{a, "web.role.tag", found},
 		{dnsmessage.TypeAAAA, "web.role.tag", found}, // no member has such an address
 		{a, "http.service", found},
+		{dnsmessage.TypeALL, "http.service", found},
 		{srv, "_http._tcp", found},
 		{srv, "_http._tcp.web.role.tag", found}, // all members of the tag offer the service
 		{srv, "_http._tcp.db.role.tag", found},  // one does
@@ -39,23 +42,27 @@ func dnsCalls() []call {
 			Questions: []dnsmessage.Question{{Name: dnsmessage.MustNewName(name), Type: q.kind, Class: dnsmessage.ClassINET}},
 		}).Pack())
 		label := strings.TrimSpace(fmt.Sprint("DNS ", strings.TrimPrefix(q.kind.String(), "Type"), " ", q.name))
-		calls = append(calls, call{label, 0, func(c *client) error { return c.ask(request, q.want) }})
+		calls = append(calls, call{label, 0, func(c *client) error { return c.ask("udp", request, q.want) }})
+		if q.name == "_http._tcp" {
+			framed := append(binary.BigEndian.AppendUint16(nil, uint16(len(request))), request...)
+			calls = append(calls, call{label + " over TCP", 0, func(c *client) error { return c.ask("tcp", framed, q.want) }})
+		}
 	}
 	return calls
 }
 
 // ask uses a new socket for each request, as resolvers do.
-func (c *client) ask(request []byte, want dnsmessage.RCode) error {
-	conn, err := net.Dial("udp", c.target.dns)
+func (c *client) ask(network string, request []byte, want dnsmessage.RCode) error {
+	conn, err := net.Dial(network, c.target.dns)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(process.Timeout))
-	response := make([]byte, 512)
-	if _, err = conn.Write(request); err == nil {
-		_, err = conn.Read(response)
+	if _, err := conn.Write(request); err != nil {
+		return err
 	}
+	response, err := readResponse(network, conn)
 	if err != nil {
 		return err
 	}
@@ -64,4 +71,18 @@ func (c *client) ask(request []byte, want dnsmessage.RCode) error {
 		return fmt.Errorf("got %v, want %v", header.RCode, want)
 	}
 	return err
+}
+
+func readResponse(network string, conn net.Conn) ([]byte, error) {
+	if network == "udp" {
+		response := make([]byte, 512)
+		n, err := conn.Read(response)
+		return response[:n], err
+	}
+	var length uint16
+	if err := binary.Read(conn, binary.BigEndian, &length); err != nil {
+		return nil, err
+	}
+	response := make([]byte, length)
+	return response, errorOf(io.ReadFull(conn, response))
 }
