@@ -25,6 +25,14 @@ func BenchmarkRespond(b *testing.B) {
 			}
 		})
 	}
+	for _, name := range []string{"_http._tcp", "_http._tcp.web.role.tag", "_sql._tcp.web.role.tag"} {
+		b.Run(name, func(b *testing.B) {
+			r, _ := parse(message(b, name+"."+z.domain, dnsmessage.TypeSRV, nil))
+			for b.Loop() {
+				z.respond(r, plainBytesMax)
+			}
+		})
+	}
 	b.Run("index", func(b *testing.B) {
 		for b.Loop() {
 			newIndex(members)

@@ -15,6 +15,14 @@ type word struct {
 	bits  uint64
 }
 
+// firstPositions returns the positions from 0 to n-1.
+func firstPositions(n int) (s set) {
+	for position := range n {
+		s = s.with(position)
+	}
+	return s
+}
+
 // with adds a position, like append. The set must not contain a higher one.
 func (s set) with(position int) set {
 	first := position &^ 63

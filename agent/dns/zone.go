@@ -3,7 +3,6 @@ package dns
 import (
 	"cmp"
 	"encoding/hex"
-	"iter"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -82,9 +81,7 @@ func (z *zone) answer(q dnsmessage.Question, rest string) answer {
 	before, kind := cutLast(rest)
 	switch {
 	case kind == "ns" && before == "":
-		a := z.addresses(q, slices.Values([]*eventbus.Member{z.local}))
-		a.exists = true
-		return a
+		return z.addresses(q, []*eventbus.Member{z.local}, firstPositions(1))
 	case kind == "addr":
 		return z.encodedAddress(q, before)
 	case kind == "node":
@@ -130,8 +127,8 @@ func (z *zone) soa() dnsmessage.Resource {
 // node answers questions for a member by its name, which can contain dots.
 func (z *zone) node(q dnsmessage.Question, name string) answer {
 	found := z.names[name]
-	a := z.addresses(q, slices.Values(found))
-	a.exists = len(found) > 0 || name == "" || z.nameEnds[name]
+	a := z.addresses(q, found, firstPositions(len(found)))
+	a.exists = a.exists || name == "" || z.nameEnds[name]
 	if q.Type == dnsmessage.TypeTXT {
 		for _, m := range found {
 			if texts := tagTexts(m.Tags); len(texts) > 0 {
@@ -161,7 +158,7 @@ func (z *zone) group(q dnsmessage.Question, members set) answer {
 		// Resolvers ask for both families. The unused one must not cause a search of all members.
 		candidates = members.intersect(z.types[q.Type])
 	}
-	a := z.addresses(q, pick(z.alive, candidates))
+	a := z.addresses(q, z.alive, candidates)
 	a.exists, a.group = len(members) > 0, members
 	return a
 }
@@ -205,7 +202,7 @@ func (z *zone) srv(q dnsmessage.Question, service, base string) answer {
 		return a
 	}
 	a.group = members
-	chosen, partial := z.choose(pick(z.alive, members), func(m *eventbus.Member) int {
+	chosen, partial := z.choose(z.alive, members, func(m *eventbus.Member) int {
 		return srvHeadBytes + int(z.host(m).Length) + 1 // targets are not compressed
 	})
 	a.partial = partial
@@ -236,10 +233,10 @@ func (z *zone) encodedAddress(q dnsmessage.Question, text string) answer {
 	return a
 }
 
-// addresses returns the records for a name that stands for members. The caller sets exists.
-func (z *zone) addresses(q dnsmessage.Question, members iter.Seq[*eventbus.Member]) answer {
+// addresses answers questions for a name that stands for some members of a list.
+func (z *zone) addresses(q dnsmessage.Question, list []*eventbus.Member, members set) answer {
 	seen := make(map[netip.Addr]bool) // members can share a host
-	chosen, partial := z.choose(members, func(m *eventbus.Member) int {
+	chosen, partial := z.choose(list, members, func(m *eventbus.Member) int {
 		addr := m.Addr.Addr().Unmap()
 		if !matches(q.Type, typeOf(addr)) || seen[addr] {
 			return 0
@@ -247,7 +244,7 @@ func (z *zone) addresses(q dnsmessage.Question, members iter.Seq[*eventbus.Membe
 		seen[addr] = true
 		return addr.BitLen() / 8
 	})
-	a := answer{records: make([]dnsmessage.Resource, 0, len(chosen)), partial: partial}
+	a := answer{exists: len(members) > 0, records: make([]dnsmessage.Resource, 0, len(chosen)), partial: partial}
 	for _, m := range chosen {
 		a.records = append(a.records, z.address(q.Name, m.Addr.Addr()))
 	}
@@ -267,9 +264,9 @@ func matches(asked, t dnsmessage.Type) bool { return asked == t || asked == dnsm
 
 // choose returns the first members whose records fit, in random order, so that clients share the
 // load. dataBytes returns the length of the data in the record of a member, or 0 if it has none.
-func (z *zone) choose(members iter.Seq[*eventbus.Member], dataBytes func(*eventbus.Member) int) (some []*eventbus.Member, partial bool) {
+func (z *zone) choose(list []*eventbus.Member, members set, dataBytes func(*eventbus.Member) int) (some []*eventbus.Member, partial bool) {
 	room := z.room
-	for m := range members {
+	for m := range pick(list, members) {
 		n := dataBytes(m)
 		if n == 0 {
 			continue
