@@ -9,6 +9,7 @@
 //   - keys tests "serf keys", and follows its hints.
 //   - recipes runs the recipes of the manual with nginx and HAProxy.
 //   - render tests the process of "serf render" with its real timers.
+//   - interfaces times each RPC command, HTTP route, kind of DNS question and command.
 //   - shells runs handlers, checks and "serf render" with the shells of other systems.
 //   - playbook runs the Ansible playbook on hosts with systemd and SSH.
 //   - examples starts, reloads and restarts an agent with each configuration of the manual.

@@ -31,7 +31,11 @@ func (s *site) measure(t testing.TB, k call, more func() bool) time.Duration {
 	if k.traits&stopsAgent == 0 {
 		total := c.timeOf(s.agent, func() {
 			for ; more(); c.count++ {
-				testutil.Require(t, k.run(c))
+				if err := k.run(c); err != nil && !s.isOurs && k.traits&asksAll != 0 {
+					t.Logf("the figure may be too low, because HashiCorp Serf has failed: %v", err)
+				} else {
+					testutil.Require(t, err)
+				}
 			}
 		})
 		return total / time.Duration(c.count)

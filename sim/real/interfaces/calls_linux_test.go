@@ -28,6 +28,7 @@ const (
 	shared      trait = 1 << iota // HashiCorp Serf has the same call
 	stopsAgent                    // the call needs a new agent each time, and waits for its exit
 	changesList                   // the call marks a member as leaving, so it runs after the others
+	asksAll                       // HashiCorp Serf can drop replies of a large cluster, and then fails
 )
 
 // client is what a call uses.
