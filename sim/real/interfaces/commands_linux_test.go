@@ -72,7 +72,11 @@ func (c *client) execute(line string) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), process.Timeout)
 	defer cancel()
 	var stderr process.Output
-	if err := c.command(ctx, line, &stderr).Run(); err != nil {
+	cmd := c.command(ctx, line, &stderr)
+	err := cmd.Run()
+	// Doctor also judges the host, and prints its findings to the standard output.
+	hasFindings := cmd.Args[1] == "doctor" && cmd.ProcessState.ExitCode() == 1 && stderr.String() == ""
+	if err != nil && !hasFindings {
 		return fmt.Errorf("%w\n%s", err, &stderr)
 	}
 	return nil

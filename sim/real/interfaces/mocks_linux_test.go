@@ -143,7 +143,20 @@ func (m *mocks) servePackets(s *socket) {
 				s.send(from, ack)
 			} else if q, err := eventbus.DecodeQuery(slices.Clone(message[1:])); err == nil {
 				go m.respond(q)
+			} else if suspect, err := swim.DecodeSuspect(message); err == nil {
+				m.refute(s, from, suspect)
 			}
+		}
+	}
+}
+
+// refute keeps a member alive that has missed a probe on a busy machine.
+func (m *mocks) refute(s *socket, to netip.AddrPort, suspect swim.SuspectMessage) {
+	for _, member := range m.members {
+		if info := member.Info; info.Name == string(suspect.Node) {
+			s.send(to, swim.AppendAlive(nil, &swim.AliveMessage{
+				Incarnation: suspect.Incarnation + 1, Node: suspect.Node, Addr: info.Addr, Meta: info.Meta, Versions: info.Versions[:],
+			}))
 		}
 	}
 }

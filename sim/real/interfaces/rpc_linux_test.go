@@ -10,6 +10,7 @@ import (
 	"serf/agent/doctor"
 	"serf/agent/rpc"
 	"serf/agent/run"
+	"serf/sim/real/process"
 )
 
 // queryTimeout leaves enough time for all replies. HashiCorp Serf always waits this long.
@@ -119,7 +120,7 @@ func (c *client) respond() error {
 	if err != nil {
 		return err
 	}
-	q, err := c.rpc.Query(ctx, rpc.QueryParams{Name: localQuery, Nodes: []string{"real"}, Timeout: queryTimeout})
+	q, err := c.rpc.Query(ctx, rpc.QueryParams{Name: localQuery, Nodes: []string{"real"}, Timeout: process.Timeout})
 	if err != nil {
 		return err
 	}
