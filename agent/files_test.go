@@ -2,12 +2,9 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"maps"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -97,7 +94,7 @@ func TestInvalidTagsFilePreventsStart(t *testing.T) {
 	tests := []struct{ content, want string }{
 		{"{", "Failed to decode tags file: unexpected end of JSON input"},
 		{"city=K\xf6ln", "Failed to decode tags file: line 1, column 7: the byte 0xf6, which is not valid in UTF-8"},
-		{strings.Repeat(" ", tagsFileBytesMax+1), "Failed to read tags file: "},
+		{strings.Repeat(" ", 1<<20+1), "Failed to read tags file: "},
 	}
 	for _, test := range tests {
 		path := filepath.Join(t.TempDir(), "tags.json")
@@ -113,41 +110,4 @@ func TestInvalidTagsFilePreventsStart(t *testing.T) {
 			testutil.CheckFile(t, path, test.content)
 		})
 	}
-}
-
-func FuzzDecodeTags(f *testing.F) {
-	f.Add([]byte(`{"role": "web", "": null}`))
-	f.Add([]byte(`null`))
-	f.Add([]byte(`{}`))
-	f.Add([]byte(`[]`))
-	f.Add([]byte(`"{}"`))
-	f.Add([]byte(`{"a": 1}`))
-	f.Add([]byte(`{"a": {}}`))
-	f.Add([]byte(`{"a": ["b"]}`))
-	f.Add([]byte(`{ "a,\": \"":"}\\", "a":"\b\f\n\r\t\/,\n" }`))
-	f.Add([]byte(`{"\u00e4\ud83d\ude00":"\ud83d", "b":"\ud83d\u0041\ude00\ud83d\n"}`))
-	many := make(map[string]string)
-	for i := range 1000 {
-		many[strconv.Itoa(i)] = ""
-	}
-	f.Add(encodeTags(many))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		var tags, want map[string]string
-		var err error
-		testutil.CheckMemory(t, len(b), func() { tags, err = decodeTags(b) })
-		text, wantErr := file.DecodeJSON(b)
-		if wantErr == nil {
-			wantErr = json.Unmarshal(text, &want)
-		}
-		if (err == nil) != (wantErr == nil) || (err == nil && !maps.Equal(tags, want)) {
-			t.Errorf("%q became %q, %v; encoding/json: %q, %v", b, tags, err, want, wantErr)
-		}
-		if err != nil {
-			return
-		}
-		again, err := decodeTags(encodeTags(tags))
-		if err != nil || !maps.Equal(again, tags) {
-			t.Errorf("%q became %q, %v", tags, again, err)
-		}
-	})
 }

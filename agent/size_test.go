@@ -48,7 +48,6 @@ func TestEmbeddedMemberIsSmall(t *testing.T) {
 		t.Fatal("the program has no names of functions")
 	}
 	for function, remedy := range map[string]string{
-		"encoding/json.Unmarshal":            "use file.EachValue",
 		"text/template.(*Template).Execute":  "with templates, the linker keeps all exported methods",
 		"net/http.(*Client).do":              "HTTP belongs into packages that import agent",
 		"crypto/tls.(*Conn).clientHandshake": "TLS belongs into packages that import agent",

@@ -18,10 +18,6 @@ import (
 	"serf/membership"
 )
 
-// tagsFileBytesMax is the maximum size of a tags file. In messages, the tags of a member have at
-// most membership.TagsBytesMax bytes.
-const tagsFileBytesMax = 1 << 20
-
 // protocolWithTags is the first protocol version that announces other tags than the role.
 const protocolWithTags = 3
 
@@ -208,21 +204,15 @@ func readTags(cfg *Config) (map[string]string, error) {
 	if cfg.TagsFile == "" {
 		return orEmpty(cfg.Cluster.Tags), nil
 	}
-	content, err := file.Read(cfg.TagsFile, tagsFileBytesMax)
+	tags, _, err := file.ReadTags(cfg.TagsFile)
 	if errors.Is(err, fs.ErrNotExist) { // the first change creates it
 		return orEmpty(cfg.Cluster.Tags), nil
 	}
 	if err != nil {
-		//lint:ignore ST1005 scripts match on this text
-		return nil, fmt.Errorf("Failed to read tags file: %w", err)
-	}
-	tags, err := decodeTags(content)
-	if err != nil {
-		//lint:ignore ST1005 scripts match on this text
-		return nil, fmt.Errorf("Failed to decode tags file: %w", err)
+		return nil, err
 	}
 	cfg.Log.Printf(journal.Info, "agent", "Restored %d tag(s) from %s", len(tags), cfg.TagsFile)
-	return orEmpty(tags), nil
+	return tags, nil
 }
 
 // encodeTags returns the content of a tags file.
@@ -232,17 +222,4 @@ func encodeTags(tags map[string]string) []byte {
 		panic(err) // cannot happen for strings
 	}
 	return b
-}
-
-// decodeTags decodes a tags file. It also accepts the encodings in which editors save text.
-func decodeTags(content []byte) (map[string]string, error) {
-	tags := make(map[string]string)
-	err := file.EachValue(content, func(name, value string, quoted bool) error {
-		if !quoted {
-			return fmt.Errorf("the value of %q needs quotation marks", name)
-		}
-		tags[name] = value
-		return nil
-	})
-	return tags, err
 }

@@ -17,7 +17,7 @@ import (
 // value; null sets nothing. One error contains all problems. They have the texts of HashiCorp Serf,
 // because scripts and people search for them.
 func decode(content []byte) (Layer, error) {
-	content, err := file.DecodeJSON(content)
+	content, err := file.DecodeText(content)
 	if err != nil {
 		return nil, err
 	}

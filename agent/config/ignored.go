@@ -30,17 +30,13 @@ func firstWarnings(warnings []string) []string {
 }
 
 // ignoredText returns warnings about the parts of a JSON file that have no effect: earlier values
-// of a repeated key, fractions of numbers, and everything after the first value. It also warns of
-// an encoding that was guessed.
+// of a repeated key, fractions of numbers, and everything after the first value.
 func ignoredText(path string, content []byte) []string {
-	text, err := file.DecodeJSON(content)
+	text, err := file.DecodeText(content)
 	if err != nil {
 		return nil // reading the file reports it
 	}
 	w := jsonWalk{text: text, decoder: json.NewDecoder(bytes.NewReader(text)), path: journal.QuoteUnprintable(path)}
-	if _, err := file.DecodeText(content); err != nil {
-		w.warnings = append(w.warnings, fmt.Sprintf("reading %s as Windows-1252, because of %v", w.path, err))
-	}
 	if !w.value("", 0) {
 		return nil
 	}

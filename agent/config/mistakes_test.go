@@ -112,8 +112,6 @@ func TestImpossibleValuesGetTheirDefaults(t *testing.T) {
 		inFile(`{"retry_join": ["a"], "retry_max_attempts": -1}`, "write 0 for no limit"),
 		inFile(`{"statsd_addr": "127.0.0.1"}`, "write HOST:8125"),
 		inFile(`{"query_size_limit": 1e12}`, ""),
-		inFile("{\"role\": \"K\xf6ln\"}", "as Windows-1252, because of line 1, column 12: the byte 0xf6"),
-		input{files: map[string]string{"tags": "{\"a\": \"\x80\"}"}, flags: Layer{"tags_file": "tags"}, want: "as Windows-1252"},
 		input{files: map[string]string{"tokens": "# none\n\n"}, flags: Layer{"auth_tokens_file": "tokens"}, want: "has no token yet"},
 		input{files: map[string]string{"tokens": "read ci hunter2\n"}, flags: Layer{"auth_tokens_file": "tokens"}},
 	)

@@ -38,3 +38,30 @@ func TestHintForDeepNestingNeedsLittleMemory(t *testing.T) {
 		t.Errorf("allocated %d bytes for each level, for the hint %q", perLevel, hint)
 	}
 }
+
+// checkSyntaxHint checks that exactly the texts that are not valid get a hint.
+func checkSyntaxHint(t *testing.T, text string) {
+	t.Helper()
+	err := json.Unmarshal([]byte(text), new(json.RawMessage))
+	if hint := SyntaxHint([]byte(text), err); (hint == "") != (err == nil) {
+		t.Fatalf("%q: got the hint %q for the error %v", text, hint, err)
+	}
+}
+
+const allOfJSON = `{"a": [true, false, null, -0.5e+10, 12E3, {}, [ ]], "\u00e9\n\\": {"ö": 0}} `
+
+func TestEachChangeOfOneByteGetsASyntaxHint(t *testing.T) {
+	for i := range len(allOfJSON) {
+		before, after := allOfJSON[:i], allOfJSON[i+1:]
+		checkSyntaxHint(t, before)
+		checkSyntaxHint(t, before+after)
+		for b := range 256 {
+			checkSyntaxHint(t, before+string([]byte{byte(b)})+after)
+		}
+	}
+}
+
+func FuzzSyntaxHint(f *testing.F) {
+	f.Add(allOfJSON)
+	f.Fuzz(checkSyntaxHint)
+}

@@ -3,6 +3,7 @@ package file
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -19,11 +20,7 @@ func UnmarshalText(content []byte, to any) error {
 	if err != nil {
 		return err
 	}
-	return withHint(text, json.Unmarshal(text, to))
-}
-
-// withHint adds the result of SyntaxHint to err.
-func withHint(text []byte, err error) error {
+	err = json.Unmarshal(text, to)
 	if hint := SyntaxHint(text, err); hint != "" {
 		return fmt.Errorf("%w\nhint: %s", err, hint)
 	}
@@ -37,29 +34,55 @@ func SyntaxHint(text []byte, err error) string {
 		return "the file is empty"
 	}
 	_, isSyntax := errors.AsType[*json.SyntaxError](err)
-	offset, at, found := findSyntaxError(text)
-	switch {
-	case errors.Is(err, io.ErrUnexpectedEOF), isSyntax && found && offset == len(text):
-		return `the file ends too early: a }, a ] or a " is missing`
-	case !isSyntax || !found:
+	if !isSyntax && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return ""
+	}
+	offset := validBytes(text)
+	if offset == len(text) {
+		return `the file ends too early: a }, a ] or a " is missing`
 	}
 	before, rest := text[:offset], text[offset:]
 	line, column := Position(before)
 	hint := fmt.Sprintf("line %d, column %d", line, column)
-	if cause := syntaxCause(before, rest, at); cause != "" {
+	if cause := syntaxCause(before, rest); cause != "" {
 		hint += ": " + cause
 	}
 	return hint
 }
 
+const jsonSpace = " \t\r\n"
+
+// newDecoder returns a decoder that accepts what package json does.
+func newDecoder(text []byte) *jsontext.Decoder {
+	return jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+}
+
+// validBytes returns the offset of the first syntax error in text. That is the length of text if it
+// is valid or only ends too early.
+func validBytes(text []byte) int {
+	d := newDecoder(text)
+	_, err := d.ReadValue()
+	if err == nil {
+		return len(text) - len(bytes.TrimLeft(text[d.InputOffset():], jsonSpace))
+	}
+	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return int(e.ByteOffset)
+	}
+	return len(text)
+}
+
 // syntaxCause returns what to change at the beginning of rest, or "" if that is unknown.
-func syntaxCause(before, rest []byte, at place) string {
+func syntaxCause(before, rest []byte) string {
 	r, _ := utf8.DecodeRune(rest)
+	// What could be written instead of rest shows the place in the grammar.
+	allows := func(next string) bool {
+		return validBytes(slices.Concat(before, []byte(next))) == len(before)+len(next)
+	}
+	inString, afterValue := allows("?"), allows(",")
 	switch {
-	case at == inEscape:
+	case inString && r == '\\':
 		return `write \\ for a backslash`
-	case at == inString:
+	case inString:
 		return `a text must end in the line in which it begins; write \n for a line end and \t for a tab`
 	case bytes.HasPrefix(rest, []byte("```")):
 		return "remove the lines that begin with ```"
@@ -73,15 +96,15 @@ func syntaxCause(before, rest []byte, at place) string {
 		return `write " for quotation marks`
 	case isInvisible(r):
 		return fmt.Sprintf("remove the invisible character %U", r)
-	case r == '=' && at == afterKey:
+	case r == '=' && allows(":"):
 		return "write : between a key and its value"
-	case at == afterValue && continuesWord(before, r):
+	case afterValue && continuesWord(before, r):
 		return quotationMarks // for example 10.0.0.1, 30s or 0600
-	case at == afterValue && lacksComma(before, rest):
+	case afterValue && lacksComma(before, rest):
 		return "a comma is missing before this"
-	case at == afterValue:
+	case afterValue:
 		return ""
-	case at == beforeKey:
+	case allows(`"":`):
 		return quotationMarks
 	case !bytes.ContainsAny(before, "{["):
 		return "the file is not in JSON"
@@ -98,16 +121,16 @@ const quotationMarks = `texts need quotation marks, as in "text"`
 // lacksComma reports whether rest begins with a key or a value that would be valid after a comma.
 // A comma does not repair a wrong bracket, or the inner quotation marks of "echo "$X"".
 func lacksComma(before, rest []byte) bool {
-	next := syntaxScanner{text: rest}
-	if !next.token() {
+	next := newDecoder(rest)
+	if _, err := next.ReadToken(); err != nil {
 		return false
 	}
-	offset, _, _ := findSyntaxError(slices.Concat(before, []byte(","), rest))
-	validBytes := offset - len(before) - len(",")
+	tokenBytes := int(next.InputOffset())
+	gained := validBytes(slices.Concat(before, []byte(","), rest)) - len(before) - len(",")
 	if bytes.HasSuffix(before, []byte(`"`)) {
-		return validBytes > next.offset // the 5 in "sleep "5"" is valid, but the next byte is not
+		return gained > tokenBytes // the 5 in "sleep "5"" is valid, but the next byte is not
 	}
-	return validBytes >= next.offset
+	return gained >= tokenBytes
 }
 
 // isInvisible reports whether r cannot be seen, and is not white space for JSON. The line end after

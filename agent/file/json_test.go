@@ -27,12 +27,12 @@ func TestSyntaxHintNamesTheCause(t *testing.T) {
 		`{"a": True}`:             "line 1, column 7: write true, false and null in lower case; texts need quotation marks",
 		`{"a" = 1}`:               "line 1, column 6: write : between a key and its value",
 		"{\"a\": 1\n \"b\": 2}":   "line 2, column 2: a comma is missing before this",
-		`{"a": "C:\data"}`:        `line 1, column 11: write \\ for a backslash`,
+		`{"a": "C:\data"}`:        `line 1, column 10: write \\ for a backslash`,
 		"{\"a\": \"x\ny\"}":       `line 1, column 9: a text must end in the line in which it begins; write \n for a line end and \t for a tab`,
 		"{\u00a0\"a\": 1}":        "line 1, column 2: remove the invisible character U+00A0",
 		`node_name = "a"`:         "line 1, column 2: the file is not in JSON",
-		`{"a": "C:\users"}`:       `line 1, column 12: write \\ for a backslash`,
-		`{"a": "\ü"}`:             `line 1, column 9: write \\ for a backslash`,
+		`{"a": "C:\users"}`:       `line 1, column 10: write \\ for a backslash`,
+		`{"a": "\ü"}`:             `line 1, column 8: write \\ for a backslash`,
 		"{\"a\tb\": 1}":           `line 1, column 4: a text must end in the line in which it begins; write \n for a line end and \t for a tab`,
 		"{\"a\": nul\n}":          "line 1, column 10",
 		`{"a": tru`:               `the file ends too early: a }, a ] or a " is missing`,
@@ -52,7 +52,7 @@ func TestSyntaxHintNamesTheCause(t *testing.T) {
 }
 
 func TestSyntaxHintUsesNeitherTextNorOffsetOfTheError(t *testing.T) {
-	const want = `line 1, column 11: write \\ for a backslash`
+	const want = `line 1, column 10: write \\ for a backslash`
 	if got := SyntaxHint([]byte(`{"a": "C:\data"}`), &json.SyntaxError{Offset: 1}); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -2,13 +2,12 @@ package file
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
-	"unicode/utf16"
 	"unicode/utf8"
-)
 
-const byteOrderMark = "\uFEFF"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
 
 // ReadText returns the content of a text file as UTF-8; see DecodeText. It fails if there are more
 // than bytesMax bytes.
@@ -34,119 +33,41 @@ func (e *TextError) Error() string {
 	return fmt.Sprintf("line %d, column %d: %s; save the file as UTF-8", e.Line, e.Column, e.Problem)
 }
 
-// DecodeText returns the text that an editor or a shell stored in content: UTF-8, or UTF-16 with a
-// byte order mark. The result is UTF-8 without a byte order mark, and its lines end in "\n". It may
-// share memory with content. Other encodings are rejected with a *TextError, because a wrong guess
-// would silently change keys, tokens and tags.
-func DecodeText(content []byte) ([]byte, error) {
-	var err error
-	switch {
-	case bytes.HasPrefix(content, []byte{0xFF, 0xFE}):
-		content, err = decodeUTF16(content[2:], binary.LittleEndian)
-	case bytes.HasPrefix(content, []byte{0xFE, 0xFF}):
-		content, err = decodeUTF16(content[2:], binary.BigEndian)
-	default:
-		content = trimMarks(content)
-		err = checkUTF8(content)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if bytes.IndexByte(content, '\r') >= 0 {
-		content = bytes.ReplaceAll(content, []byte("\r\n"), []byte("\n"))
-		content = bytes.ReplaceAll(content, []byte("\r"), []byte("\n"))
-	}
-	return content, nil
+// Text returns the text that an editor or a shell stored in content: UTF-8, or UTF-16 with a byte
+// order mark. The result has no byte order mark, and its lines end in "\n". Bytes that are not
+// valid in UTF-8 stay as they are, so use Text only if they cannot change a value unnoticed, as in
+// a PEM file.
+func Text(content []byte) []byte {
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), content) // these never fail
+	text = bytes.TrimLeft(text, "\uFEFF")                                      // some tools add a mark to a file that has one
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
+	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 }
 
-// DecodeJSON is DecodeText for the JSON files of HashiCorp Serf, which starts whatever their
-// encoding is. It reads bytes that are not valid in UTF-8 as Windows-1252, which includes Latin-1,
-// if the file then begins with a JSON value. DecodeText tells whether that was necessary.
-func DecodeJSON(content []byte) ([]byte, error) {
-	text, err := DecodeText(content)
-	if err == nil {
+// DecodeText is Text for files in which a wrong byte would change a value, such as a token or a
+// tag. It rejects other encodings and damaged characters with a *TextError.
+func DecodeText(content []byte) ([]byte, error) {
+	text := Text(content)
+	// The decoder of UTF-16 replaces damaged characters with U+FFFD. In UTF-8, that character is
+	// valid: a tags file has it if a tag does.
+	isUTF8 := utf8.Valid(content)
+	i := bytes.IndexFunc(text, func(r rune) bool { return r == 0 || (r == utf8.RuneError && !isUTF8) })
+	if i < 0 {
 		return text, nil
 	}
-	text = fromWindows1252(trimMarks(content))
-	if _, at, _ := findSyntaxError(text); at != afterEnd {
-		return nil, err
+	problem := "a damaged character"
+	if r, size := utf8.DecodeRune(text[i:]); r == 0 {
+		problem = "a zero byte, as in binary files and in UTF-16 without a byte order mark"
+	} else if size == 1 {
+		problem = fmt.Sprintf("the byte %#02x, which is not valid in UTF-8", text[i])
 	}
-	return text, nil
+	line, column := Position(text[:i])
+	return nil, &TextError{line, column, problem}
 }
 
-// windows1252 has the characters of the bytes 0x80 to 0x9f. The others are as in Unicode.
-const windows1252 = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ"
-
-func fromWindows1252(content []byte) (text []byte) {
-	special := []rune(windows1252)
-	for len(content) > 0 {
-		r, size := utf8.DecodeRune(content)
-		if r == utf8.RuneError && size == 1 {
-			r = rune(content[0])
-			if r < 0xa0 {
-				r = special[r-0x80]
-			}
-		}
-		text, content = utf8.AppendRune(text, r), content[size:]
-	}
-	return text
-}
-
-// trimMarks removes byte order marks. There can be several where files were joined.
-func trimMarks(content []byte) []byte {
-	for bytes.HasPrefix(content, []byte(byteOrderMark)) {
-		content = content[len(byteOrderMark):]
-	}
-	return content
-}
-
-func decodeUTF16(content []byte, order binary.ByteOrder) ([]byte, error) {
-	text := make([]byte, 0, len(content)/2)
-	for len(content) >= 2 {
-		r, size := rune(order.Uint16(content)), 2
-		if utf16.IsSurrogate(r) && len(content) >= 4 {
-			r, size = utf16.DecodeRune(r, rune(order.Uint16(content[2:]))), 4
-		}
-		if utf16.IsSurrogate(r) || (r == utf8.RuneError && size == 4) {
-			return nil, textError(text, "half a character, which is not valid in UTF-16")
-		}
-		if r == 0 {
-			return nil, textError(text, zeroProblem)
-		}
-		text, content = utf8.AppendRune(text, r), content[size:]
-	}
-	if len(content) > 0 {
-		return nil, textError(text, "half a character, which is not valid in UTF-16")
-	}
-	return trimMarks(text), nil
-}
-
-const zeroProblem = "a zero byte, as in binary files and in UTF-16 without a byte order mark"
-
-func checkUTF8(content []byte) error {
-	for i := 0; i < len(content); {
-		r, size := utf8.DecodeRune(content[i:])
-		switch {
-		case r == 0:
-			return textError(content[:i], zeroProblem)
-		case r == utf8.RuneError && size == 1:
-			return textError(content[:i], fmt.Sprintf("the byte %#02x, which is not valid in UTF-8", content[i]))
-		}
-		i += size
-	}
-	return nil
-}
-
-// textError returns an error at the character after before.
-func textError(before []byte, problem string) error {
-	line, column := Position(before)
-	return &TextError{line, column, problem}
-}
-
-// Position returns the line and the column, both from 1, of the character that follows before.
+// Position returns the line and the column, both from 1, of the character that follows before,
+// which is the beginning of a result of Text.
 func Position(before []byte) (line, column int) {
-	before = bytes.ReplaceAll(before, []byte("\r\n"), []byte("\n"))
-	before = bytes.ReplaceAll(before, []byte("\r"), []byte("\n"))
 	start := bytes.LastIndexByte(before, '\n') + 1
 	return bytes.Count(before, []byte("\n")) + 1, utf8.RuneCount(before[start:]) + 1
 }

@@ -1,7 +1,9 @@
 package file
 
 import (
+	"bytes"
 	"testing"
+	"unicode/utf8"
 
 	"serf/sim/testutil"
 )
@@ -20,14 +22,17 @@ func TestTextEncodingsAreDecoded(t *testing.T) {
 
 func TestUnknownEncodingErrorHasPosition(t *testing.T) {
 	const save = "; save the file as UTF-8"
+	const zeroProblem = "a zero byte, as in binary files and in UTF-16 without a byte order mark"
 	for content, want := range map[string]string{
-		"a\r\nK\xf6ln":              "line 2, column 2: the byte 0xf6, which is not valid in UTF-8" + save,
-		"\uFEFFäö\xfc":              "line 1, column 3: the byte 0xfc, which is not valid in UTF-8" + save,
-		"{\x00}\x00":                "line 1, column 2: " + zeroProblem + save,
-		"\xff\xfea\x00\n\x00b":      "line 2, column 1: half a character, which is not valid in UTF-16" + save,
-		"\xfe\xff\x00a\xd8\x3d":     "line 1, column 2: half a character, which is not valid in UTF-16" + save,
-		"\xfe\xff\xd8\x3d\x00a\x00": "line 1, column 1: half a character, which is not valid in UTF-16" + save,
-		"\xff\xfe\x00\x00a\x00":     "line 1, column 1: " + zeroProblem + save,
+		"a\r\nK\xf6ln":               "line 2, column 2: the byte 0xf6, which is not valid in UTF-8" + save,
+		"\uFEFFäö\xfc":               "line 1, column 3: the byte 0xfc, which is not valid in UTF-8" + save,
+		"{\r\"a\": \"\x80\"}":        "line 2, column 7: the byte 0x80, which is not valid in UTF-8" + save,
+		"\xff\xfea\x00\x00\xdeb\x00": "line 1, column 2: a damaged character" + save,
+		"{\x00}\x00":                 "line 1, column 2: " + zeroProblem + save,
+		"\xff\xfea\x00\n\x00b":       "line 2, column 1: a damaged character" + save,
+		"\xfe\xff\x00a\xd8\x3d":      "line 1, column 2: a damaged character" + save,
+		"\xfe\xff\xd8\x3d\x00a\x00":  "line 1, column 1: a damaged character" + save,
+		"\xff\xfe\x00\x00a\x00":      "line 1, column 1: " + zeroProblem + save,
 	} {
 		if got, err := DecodeText([]byte(content)); err == nil || err.Error() != want {
 			t.Errorf("%q: got %q, %v, want %s", content, got, err, want)
@@ -43,7 +48,7 @@ func FuzzDecodeText(f *testing.F) {
 		var text []byte
 		var err error
 		testutil.CheckMemoryLimit(t, len(content), 16*len(content)+4096, func() { text, err = DecodeText(content) })
-		if err != nil {
+		if err != nil || bytes.ContainsRune(text, utf8.RuneError) { // in UTF-16, it counts as damage
 			return
 		}
 		for form, again := range testutil.TextForms(string(text)) {
@@ -54,15 +59,10 @@ func FuzzDecodeText(f *testing.F) {
 	})
 }
 
-func TestJSONInWindows1252IsRead(t *testing.T) {
+func TestTextKeepsInvalidBytes(t *testing.T) {
 	for content, want := range map[string]string{
-		"{\"a\": \"K\xf6ln \x80\x9f ü\"}": `{"a": "Köln €Ÿ ü"}`,
-		"{} \xfc\x00":                     "{} ü\x00",
-		"{\x00}\x00":                      "", // UTF-16 without a byte order mark
-		"K\xf6ln":                         "",
+		"": "", "\xff": "\xff", "\xff\xfe": "", "# J\xfcrgen\r\nkey\r": "# J\xfcrgen\nkey\n", "\uFEFF\xfc\x00": "\xfc\x00",
 	} {
-		if got, err := DecodeJSON([]byte(content)); string(got) != want || (err != nil) != (want == "") {
-			t.Errorf("%q: got %q, %v; want %q", content, got, err, want)
-		}
+		testutil.Want(t, "the text of "+content, string(Text([]byte(content))), want)
 	}
 }

@@ -70,10 +70,7 @@ func readPEM(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err := file.DecodeText(content); err == nil {
-		return text, nil
-	}
-	return content, nil
+	return file.Text(content), nil
 }
 
 func loadCA(path string) (*x509.CertPool, error) {

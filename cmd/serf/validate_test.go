@@ -29,6 +29,10 @@ func TestTextFilesOfTheAgentCanHaveAnyForm(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	certPath := filepath.Join(t.TempDir(), "cert")
 	testutil.WriteFile(t, certPath, string(cert))
+	testutil.WriteFile(t, path, "\uFEFF# K\xf6ln\r\n"+string(key))
+	if out, status := validateOutput(t, "-rpc-tls-cert="+certPath, "-rpc-tls-key="+path); status != 0 {
+		t.Errorf("PEM file with a comment in Latin-1: exit status %d\n%s", status, out)
+	}
 	for _, tt := range []struct{ flag, content string }{
 		{"-config-file", `{"tags": {"city": "Köln"}}`},
 		{"-encrypt-file", firstKey + "\n"},
@@ -51,8 +55,7 @@ func TestTextFilesOfTheAgentCanHaveAnyForm(t *testing.T) {
 		}
 		testutil.WriteFile(t, path, latin1)
 		out, status := validateOutput(t, args...)
-		isJSON := strings.HasPrefix(latin1, "{") // HashiCorp Serf starts with these
-		if (status == 0) != isJSON || !strings.Contains(out, "the byte 0xf6, which is not valid in UTF-8") {
+		if status == 0 || !strings.Contains(out, "the byte 0xf6, which is not valid in UTF-8; save the file as UTF-8") {
 			t.Errorf("%s in Latin-1: exit status %d\n%s", tt.flag, status, out)
 		}
 		testutil.CheckFile(t, path, latin1)
@@ -168,7 +171,7 @@ func TestReloadReadsFilesInAnyForm(t *testing.T) {
 	}
 	testutil.WriteFile(t, path, "{\"tags\": {\"city\": \"K\xf6ln\"}}")
 	a.signals <- syscall.SIGHUP
-	a.awaitOutput(t, `as Windows-1252, because of line 1, column 21: the byte 0xf6`)
+	a.awaitOutput(t, `Error decoding .*: line 1, column 21: the byte 0xf6, .*; save the file as UTF-8`)
 }
 
 // Under sudo, the agent may be one of the other users. It would not start after only the chmod.

@@ -199,6 +199,15 @@ func TestSweepFileMayHaveAByteOrderMark(t *testing.T) {
 	}
 }
 
+func TestSweepFileInAnotherEncodingIsRejected(t *testing.T) {
+	var out, errs bytes.Buffer
+	status := run(t.Context(), []string{"sweep", "-"}, strings.NewReader("{\n\"scenario\": \"\xe9vent\"}"), &out, &errs)
+	const want = "line 2, column 14: the byte 0xe9, which is not valid in UTF-8; save the file as UTF-8"
+	if status == 0 || !strings.Contains(errs.String(), want) {
+		t.Errorf("status %d, %q, want %q", status, &errs, want)
+	}
+}
+
 func TestNumberWithAPointIsNotOutOfRange(t *testing.T) {
 	for _, key := range []string{"nodes", "zones", "packet-limit", "name-bytes"} {
 		var out, errs bytes.Buffer

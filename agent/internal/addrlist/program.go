@@ -68,11 +68,7 @@ func (s Source) run(ctx context.Context, timeout time.Duration) ([]Entry, error)
 	case err != nil:
 		return nil, s.redactStartError(err)
 	}
-	text, err := file.DecodeText(stdout.text)
-	if err != nil {
-		text = stdout.text // parseOutput reports what is wrong with it
-	}
-	entries, err := parseOutput(string(text))
+	entries, err := parseOutput(string(file.Text(stdout.text)))
 	switch {
 	case err != nil || len(entries) > 0:
 		return entries, err

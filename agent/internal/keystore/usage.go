@@ -11,7 +11,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -94,7 +93,7 @@ func (u *keyUsage) open(cfg *Config) {
 		u.log.Printf(journal.Warn, "agent", "failed to read the encryption counter, starting at 0: %v", err)
 		return
 	}
-	maps.Copy(u.counts, counts) // counts is nil for the JSON value null
+	u.counts = counts
 }
 
 // isForeign reports whether the file at path is not even a damaged object with counts. It may be a
@@ -121,13 +120,11 @@ func readKeyUsage(path string) (map[string]uint64, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = file.EachValue(text, func(key, count string, _ bool) error {
-		counts[key], err = strconv.ParseUint(count, 10, 64)
-		return err
-	})
-	if err != nil {
+	var stored map[string]uint64
+	if err := file.UnmarshalText(text, &stored); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	maps.Copy(counts, stored) // stored is nil for the JSON value null
 	return counts, nil
 }
 

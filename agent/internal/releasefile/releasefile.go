@@ -61,9 +61,7 @@ func isForeign(content []byte) bool {
 		rest := unpad.Replace(raw)
 		return rest != "" && !(utf8.ValidString(rest) && ending.MatchString(rest))
 	}
-	if text, err := file.DecodeText(content); err == nil {
-		content = text // an editor may have changed the encoding
-	}
+	content = file.Text(content) // an editor may have changed the encoding
 	var fields struct {
 		Format   int             `json:"format"`
 		Services json.RawMessage `json:"services"`

@@ -64,12 +64,9 @@ func ReadSigners(path string) (*Signers, error) {
 }
 
 func parseSigners(path string, content []byte) *Signers {
-	// An invalid byte in a comment must not disable the other lines.
-	if text, err := file.DecodeText(content); err == nil {
-		content = text
-	}
 	s := &Signers{path: path}
-	for i, line := range strings.Split(string(content), "\n") {
+	// An invalid byte in a comment must not disable the other lines.
+	for i, line := range strings.Split(string(file.Text(content)), "\n") {
 		line = strings.TrimFunc(line, func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' })
 		if line == "" || line[0] == '#' {
 			continue

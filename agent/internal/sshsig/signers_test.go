@@ -148,6 +148,7 @@ func TestFileMayComeFromAnyEditor(t *testing.T) {
 	key := sshsigtest.NewKey()
 	forms := testutil.TextForms("# keys\nalice " + key.Line() + "\n")
 	forms["latin-1 comment"] = "# J\xfcrgen\r\nalice " + key.Line() + "\r\n"
+	forms["latin-1 comment, old Macintosh line ends"] = "# J\xfcrgen\ralice " + key.Line() + "\r"
 	for form, text := range forms {
 		s := parseSigners("f", []byte(text))
 		if name, _ := s.Find(key.Fingerprint(), "serf:a", time.Now()); name != "alice" || s.Problems != nil {

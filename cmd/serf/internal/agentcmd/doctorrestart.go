@@ -51,7 +51,7 @@ func (a *agentProcess) restartRisks(next config.Config) []doctor.Check {
 // tagRisks returns a risk if a restart would undo what "serf tags" has set or deleted.
 func (a *agentProcess) tagRisks(next config.Config) []doctor.Check {
 	applied, current := a.applied.Load(), a.agent.Tags()
-	stored, isKnown := startTags(next)
+	stored, _, isKnown := next.ReadStartTags()
 	lost := differingTags(current, stored, applied.Protocol)
 	if applied.TagsFile == "" && next.TagsFile == "" {
 		// The other differences are edits of the configuration, which are meant to take effect.

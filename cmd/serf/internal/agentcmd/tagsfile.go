@@ -1,15 +1,10 @@
 package agentcmd
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 
-	"serf/agent/config"
 	"serf/agent/doctor"
-	"serf/agent/file"
 	"serf/agent/journal"
 	"serf/cmd/serf/internal/display"
 )
@@ -23,7 +18,7 @@ func (a *agentProcess) tagsFileChecks() []doctor.Check {
 	if applied.TagsFile == "" {
 		return nil
 	}
-	stored, isKnown := startTags(*applied)
+	stored, _, isKnown := applied.ReadStartTags()
 	keys := differingTags(a.agent.Tags(), stored, applied.Protocol)
 	if !isKnown || len(keys) == 0 {
 		return nil
@@ -31,28 +26,6 @@ func (a *agentProcess) tagsFileChecks() []doctor.Check {
 	return []doctor.Check{{ID: "config", Result: doctor.Warn,
 		Text:   fmt.Sprintf("the tags file %s is read only at the start, and differs from the tags in use: %s", applied.TagsFile, listTags(keys)),
 		Remedy: "if you have edited it, make the same changes with serf tags, which overwrites the file"}}
-}
-
-// startTags returns the tags with which an agent with the configuration c starts. They are not
-// known if the tags file is unusable, which Config.Check reports, or is a pipe.
-func startTags(c config.Config) (tags map[string]string, isKnown bool) {
-	info, err := os.Stat(c.TagsFile)
-	if c.TagsFile == "" || errors.Is(err, fs.ErrNotExist) {
-		return c.Tags, true
-	}
-	if err != nil || !info.Mode().IsRegular() {
-		return nil, false
-	}
-	content, err := file.Read(c.TagsFile, config.FileBytesMax)
-	if err != nil {
-		return nil, false
-	}
-	tags = make(map[string]string)
-	err = file.EachValue(content, func(key, value string, _ bool) error {
-		tags[key] = value
-		return nil
-	})
-	return tags, err == nil
 }
 
 // protocolWithTags is the first protocol version that announces other tags than the role.

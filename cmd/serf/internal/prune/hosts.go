@@ -3,6 +3,7 @@ package prune
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"serf/agent/file"
+	"serf/cmd/serf/internal/display"
 )
 
 // This file finds the names of members in the output of the program. That can be a list, a table or
@@ -83,6 +85,26 @@ func (h hosts) unconfirmed(names []string) []string {
 	})
 }
 
+// checkEncoding returns an error if output may have one of the names in an unknown encoding, such
+// as "büro" in Latin-1. That host would seem to be gone. ASCII names are found in any case.
+func (h hosts) checkEncoding(output []byte, names []string) error {
+	i := slices.IndexFunc(names, func(name string) bool {
+		return strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) && !h.mayExist(name)
+	})
+	if i < 0 {
+		return nil
+	}
+	number := 0
+	for line := range bytes.Lines(file.Text(output)) {
+		number++
+		if !utf8.Valid(line) {
+			return fmt.Errorf("line %d of its output is not valid in UTF-8, and may name %s; let it print UTF-8",
+				number, display.Printable(names[i]))
+		}
+	}
+	return nil
+}
+
 // normalize removes the differences that do not tell hosts apart: case, surrounding space, and an
 // underscore in place of a hyphen, because a provider's names can have one but host names cannot.
 func normalize(text string) string {
@@ -108,14 +130,9 @@ func withoutDomain(name string) string {
 
 // readings returns the texts that output may stand for. A wrong one can only keep a member.
 func readings(output []byte) []string {
+	text := string(file.Text(output))
 	// Without its zero bytes, UTF-16 has ASCII names even if it lacks a byte order mark.
-	texts := []string{string(bytes.ReplaceAll(output, []byte{0}, nil))}
-	if decoded, err := file.DecodeText(output); err == nil {
-		texts = append(texts, string(decoded))
-	} else {
-		texts = append(texts, fromLatin1(output))
-	}
-	return slices.Compact(append(texts, withoutEscapes(texts[1])))
+	return slices.Compact([]string{string(bytes.ReplaceAll(output, []byte{0}, nil)), text, withoutEscapes(text)})
 }
 
 // withoutEscapes decodes the escapes of JSON, and removes the codes for colors. A tool may print
@@ -126,18 +143,4 @@ func withoutEscapes(text string) string {
 		return escape
 	})
 	return regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]`).ReplaceAllString(text, "")
-}
-
-// fromLatin1 keeps the bytes of valid UTF-8, and reads the others as Latin-1.
-func fromLatin1(b []byte) string {
-	var text strings.Builder
-	for len(b) > 0 {
-		r, size := utf8.DecodeRune(b)
-		if size == 1 {
-			r = rune(b[0])
-		}
-		text.WriteRune(r)
-		b = b[size:]
-	}
-	return text.String()
 }

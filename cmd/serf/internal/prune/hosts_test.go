@@ -32,7 +32,7 @@ func TestNamesAreFoundInAnyOutput(t *testing.T) {
 		{"web3", "\xff\xfew\x00e\x00b\x003\x00", true},
 		{"web3", "w\x00e\x00b\x003\x00", true},
 		{"büro", "\xfe\xff\x00B\x00\xdc\x00R\x00O", true},
-		{"büro", "b\xfcro", true},
+		{"web3", "b\xfcro web3", true},
 		{"b\xfcro", "b\xfcro", true},
 		{"web-3", "WEB_3", true},
 		{"web_3", "web-3", true},
@@ -80,4 +80,26 @@ func TestNamesThatThePastedScriptKeepsAreKept(t *testing.T) {
 			t.Fatalf("%q is not found in %q", name, output)
 		}
 	})
+}
+
+func TestHostIsNotPrunedBecauseOfAnEncoding(t *testing.T) {
+	const want = "list-hosts: line 7 of its output is not valid in UTF-8, and may name büro; let it print UTF-8"
+	for _, status := range []string{"failed", "alive"} {
+		s := newSite()
+		s.hosts += "b\xfcro\n"
+		gone, err := s.gone(t.Context())
+		testutil.Require(t, err)
+		testutil.WantList(t, "with only ASCII names", gone, "w2", "web3")
+
+		s.set("büro", status, "role=worker")
+		if gone, err = s.gone(t.Context()); gone != nil || err == nil || err.Error() != want {
+			t.Errorf("%s: got %q, %v, want %s", status, gone, err, want)
+		}
+
+		s.hosts = newSite().hosts + "büro\n"
+		s.set("küche", "failed", "role=worker")
+		gone, err = s.gone(t.Context())
+		testutil.Require(t, err)
+		testutil.WantList(t, "in UTF-8", gone, "küche", "w2", "web3")
+	}
 }
