@@ -3,7 +3,6 @@ package render
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"serf/agent/internal/serverlist"
@@ -88,13 +87,6 @@ func checkFailure(service string, failures []serverlist.SampleFailure) error {
 	if len(further) == 0 {
 		return err
 	}
-	var names []string
-	for _, f := range further[:min(len(further), furtherNamesMax)] {
-		names = append(names, journal.QuoteUnprintable(f.Name))
-	}
-	text := strings.Join(names, ", ")
-	if len(further) > len(names) {
-		text += fmt.Sprintf(" and %d more", len(further)-len(names))
-	}
-	return fmt.Errorf("%w; it also fails for %s", err, text)
+	name := func(f serverlist.SampleFailure) string { return journal.QuoteUnprintable(f.Name) }
+	return fmt.Errorf("%w; it also fails for %s", err, journal.JoinFirst(further, furtherNamesMax, name, ", ", " "))
 }

@@ -2,7 +2,6 @@ package control
 
 import (
 	"fmt"
-	"strings"
 
 	"serf/agent"
 	"serf/agent/journal"
@@ -13,14 +12,7 @@ const missingNamesMax = 100
 
 // MissingNames returns the names of the members that a view misses, as one printable line.
 func MissingNames(view agent.RatedView) string {
-	var names []string
-	for _, name := range view.Missing[:min(len(view.Missing), missingNamesMax)] {
-		names = append(names, journal.QuoteUnprintable(name))
-	}
-	if more := len(view.Missing) - len(names); more > 0 {
-		names = append(names, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(names, ", ")
+	return journal.JoinFirst(view.Missing, missingNamesMax, journal.QuoteUnprintable, ", ", ", ")
 }
 
 // Doubt is like view.Doubt, for clients that may read the names of members.

@@ -249,14 +249,7 @@ const loggedNamesMax = 20
 
 // SomeNames returns the first names for a log line, and the number of the others.
 func SomeNames(names []string) string {
-	var quoted []string
-	for _, name := range names[:min(len(names), loggedNamesMax)] {
-		quoted = append(quoted, journal.QuoteUnprintable(name))
-	}
-	if more := len(names) - len(quoted); more > 0 {
-		quoted = append(quoted, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(quoted, ", ")
+	return journal.JoinFirst(names, loggedNamesMax, journal.QuoteUnprintable, ", ", ", ")
 }
 
 // Reason returns err for a log line. For errors of package envelope it omits the wrapper that could

@@ -13,14 +13,13 @@ package procgroup
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os/exec"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"serf/agent/internal/reaper"
+	"serf/agent/journal"
 )
 
 const (
@@ -93,17 +92,10 @@ func (p *Program) Remaining() []int {
 
 // FormatIDs returns process IDs as an addition to a message, or "" if there are none.
 func FormatIDs(pids []int) string {
-	var words []string
-	for _, pid := range pids[:min(len(pids), namedMax)] {
-		words = append(words, strconv.Itoa(pid))
-	}
-	switch {
-	case len(pids) == 0:
+	if len(pids) == 0 {
 		return ""
-	case len(pids) > namedMax:
-		words = append(words, fmt.Sprintf("and %d more", len(pids)-namedMax))
 	}
-	return "; process IDs: " + strings.Join(words, " ")
+	return "; process IDs: " + journal.JoinFirst(pids, namedMax, strconv.Itoa, " ", " ")
 }
 
 // Run is Start and Wait for a program that runs again and again. It also ends the background

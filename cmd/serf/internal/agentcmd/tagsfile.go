@@ -6,7 +6,6 @@ import (
 
 	"serf/agent/doctor"
 	"serf/agent/journal"
-	"serf/cmd/serf/internal/display"
 )
 
 // This file compares the tags in use with the stored ones.
@@ -53,9 +52,5 @@ func differingTags(a, b map[string]string, protocol int) (keys []string) {
 // listTags returns the keys of tags for a message.
 func listTags(keys []string) string {
 	const shownMax = 20
-	quoted := make([]string, len(keys))
-	for i, key := range keys {
-		quoted[i] = journal.QuoteUnprintable(key)
-	}
-	return display.First(quoted, shownMax, ", ")
+	return journal.JoinFirst(keys, shownMax, journal.QuoteUnprintable, ", ", " ")
 }

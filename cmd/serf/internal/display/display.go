@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"serf/agent/journal"
 	"serf/agent/rpc"
 )
 
@@ -39,10 +40,7 @@ func Tags(tags map[string]string) string {
 
 // First joins the first n items, and adds the number of the others.
 func First(items []string, n int, separator string) string {
-	if more := len(items) - n; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(items[:n], separator), more)
-	}
-	return strings.Join(items, separator)
+	return journal.JoinFirst(items, n, func(item string) string { return item }, separator, " ")
 }
 
 // Count returns n with a noun in singular or plural.
