@@ -53,16 +53,15 @@ func suggestKey(name string) string {
 	if len(name) > typo.WordBytesMax {
 		return ""
 	}
-	best, distance := "", 3 // two wrong letters at most
+	var names []string
 	normalized := normalizeKey(name)
 	for _, k := range keys {
 		if k.flag == name || normalizeKey(k.name) == normalized {
 			return k.name
 		}
-		if d := typo.Distance(strings.ToLower(name), k.name); d < min(distance, (len(k.name)+2)/3) {
-			best, distance = k.name, d
-		}
+		names = append(names, k.name)
 	}
+	best := typo.Nearest(name, names)
 	// Old modules and Consul have names such as bind_addr.
 	if stem, ok := strings.CutSuffix(normalized, "addr"); ok && stem != "" && best == "" {
 		return suggestKey(stem)

@@ -58,20 +58,12 @@ func nearestFlag(command *cli.Command, err error) string {
 	return nearest(name, names)
 }
 
-// typosMax is the maximum edit distance between a word and a suggestion.
-const typosMax = 2
-
 // nearest returns the word that name abbreviates or misspells, or "" if there is none.
 func nearest(name string, words []string) string {
-	best, distance := "", typosMax+1
 	for _, word := range words {
-		d := typo.Distance(name, word)
 		if len(name) > 1 && strings.HasPrefix(word, name) {
-			d = 0
-		}
-		if d < distance && d < len(name) {
-			best, distance = word, d
+			return word
 		}
 	}
-	return best
+	return typo.Nearest(name, words)
 }

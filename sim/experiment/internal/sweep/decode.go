@@ -81,11 +81,8 @@ func positionAfter(text []byte) string {
 
 // suggestion returns a hint at the key that is closest to name, or "" if none is close.
 func suggestion(name string, keys []string) string {
-	hint, least := "", typo.WordBytesMax
-	for _, key := range keys {
-		if d := typo.Distance(strings.ToLower(name), key); d < least && d <= (len(key)+2)/3 {
-			hint, least = fmt.Sprintf(" (did you mean %q?)", key), d
-		}
+	if key := typo.Nearest(name, keys); key != "" {
+		return fmt.Sprintf(" (did you mean %q?)", key)
 	}
-	return hint
+	return ""
 }
