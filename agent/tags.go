@@ -18,9 +18,6 @@ import (
 	"serf/membership"
 )
 
-// protocolWithTags is the first protocol version that announces other tags than the role.
-const protocolWithTags = 3
-
 // TagFilter derives the tags that a member announces from those that have been set. Package check
 // implements it. No method may modify its argument, and only Open may block.
 type TagFilter interface {
@@ -54,7 +51,7 @@ func (t *tags) open(cfg *Config) (map[string]string, error) {
 	}
 	tags = maps.Clone(tags)
 	t.stored.Store(&tags)
-	if t.protocol >= protocolWithTags && cfg.TagFilter != nil {
+	if t.protocol >= membership.ProtocolWithTags && cfg.TagFilter != nil {
 		t.filter = cfg.TagFilter
 		t.filter.Open(cfg.Cluster.Swim.Advertise.Addr(), tags)
 	}

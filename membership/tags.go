@@ -2,6 +2,9 @@ package membership
 
 import "serf/membership/internal/wire"
 
+// ProtocolWithTags is the first protocol version that announces other tags than the role.
+const ProtocolWithTags = wire.ProtocolWithTags
+
 // AppendTags appends tags encoded as the metadata of the gossip protocol. The keys are sorted:
 // setting equal tags again must not change the metadata. Below version 3 only the role is encoded.
 //

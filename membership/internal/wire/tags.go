@@ -9,12 +9,15 @@ import (
 // metadata is a role in plain text, which never starts with this byte.
 const tagsMagic = 0xff
 
+// ProtocolWithTags is the first protocol version in which the metadata is a map of tags.
+const ProtocolWithTags = 3
+
 // roleTag is the only tag in protocol version 2.
 const roleTag = "role"
 
 // AppendTags implements membership.AppendTags, which describes the format.
 func AppendTags(dst []byte, version uint8, tags map[string]string) []byte {
-	if version < 3 {
+	if version < ProtocolWithTags {
 		return append(dst, tags[roleTag]...)
 	}
 	return eventbus.AppendTags(append(dst, tagsMagic), tags)

@@ -104,7 +104,7 @@ func (b rpcBackend) Leave(ctx context.Context) error {
 func (b rpcBackend) UpdateTags(ctx context.Context, set map[string]string, remove []string) error {
 	err := b.Backend.UpdateTags(ctx, set, remove)
 	hidden := slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(key string) bool { return key == "role" })
-	if protocol := b.process.config.Protocol; err == nil && protocol < protocolWithTags && len(hidden) > 0 {
+	if protocol := b.process.config.Protocol; err == nil && protocol < membership.ProtocolWithTags && len(hidden) > 0 {
 		b.process.log.PrintfLimited("unannounced tags", journal.Warn, "agent",
 			"tags are not announced with protocol %d: %s; remove 'protocol'", protocol, listTags(hidden))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"serf/agent/doctor"
 	"serf/agent/journal"
+	"serf/membership"
 )
 
 // This file compares the tags in use with the stored ones.
@@ -27,12 +28,9 @@ func (a *agentProcess) tagsFileChecks() []doctor.Check {
 		Remedy: "if you have edited it, make the same changes with serf tags, which overwrites the file"}}
 }
 
-// protocolWithTags is the first protocol version that announces other tags than the role.
-const protocolWithTags = 3
-
 // differingTags returns the sorted keys of the tags that a and b do not have in common.
 func differingTags(a, b map[string]string, protocol int) (keys []string) {
-	if protocol < protocolWithTags {
+	if protocol < membership.ProtocolWithTags {
 		a, b = map[string]string{"role": a["role"]}, map[string]string{"role": b["role"]}
 	}
 	for key, value := range a {
