@@ -21,7 +21,7 @@ const (
 	// tickInterval is the time between two packets of one test.
 	tickInterval = 50 * time.Millisecond
 	// testTime is how long tests are repeated at most, and replyTime how long replies are awaited
-	// after that. A quick run takes a quarter of both.
+	// after that. A quick run takes a fifth of testTime and a third of replyTime.
 	testTime  = 6 * time.Second
 	replyTime = 1500 * time.Millisecond
 	// failedMax is the number of failed members among those that are tested first.
