@@ -20,9 +20,6 @@ func (f *FIFO[T]) Push(item T) {
 	f.items = append(f.items, item)
 }
 
-// Peek returns the first item. The list must not be empty.
-func (f *FIFO[T]) Peek() T { return f.items[f.head] }
-
 // Next removes and returns the first item. It returns false if the list is empty.
 func (f *FIFO[T]) Next() (item T, ok bool) {
 	if f.head == len(f.items) {

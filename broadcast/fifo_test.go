@@ -11,9 +11,6 @@ func TestFIFOKeepsOrderAndReusesMemory(t *testing.T) {
 			put++
 		}
 		for f.Len() > 5 {
-			if v := f.Peek(); v != got {
-				t.Fatalf("peek: got %d, want %d", v, got)
-			}
 			if v, ok := f.Next(); !ok || v != got {
 				t.Fatalf("next: got %d, %v, want %d", v, ok, got)
 			}

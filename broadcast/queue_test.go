@@ -398,7 +398,7 @@ func TestExpireRemovesOnlyMessagesWhoseTimeHasCome(t *testing.T) {
 		q.LimitLast(until)
 	}
 	testutil.Want(t, "earliest of three times", q.Expire(5), 10)
-	if next := q.Expire(20); next != 30 || q.Len() != 2 || !q.Contains("0") || !q.Contains("30") {
+	if next := q.Expire(20); next != 30 || q.Len() != 2 || q.names["0"] == 0 || q.names["30"] == 0 {
 		t.Errorf("%d messages are left, the next until %d", q.Len(), next)
 	}
 }

@@ -31,7 +31,7 @@ const (
 // ErrNotApplication is returned by DecodeDirect for other queries.
 var ErrNotApplication = errors.New("not a message of an application")
 
-// ErrOtherReceiver is returned by Queries.Receive for a datagram that is meant for another member.
+// ErrOtherReceiver is returned by Queries.ReceiveAfter for a datagram meant for another member.
 var ErrOtherReceiver = errors.New("message is for a former member at this address")
 
 // ReceiverID returns the ID of messages for the named member. It is a hash, so that the room in a

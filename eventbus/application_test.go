@@ -10,7 +10,7 @@ func TestMessagesForOneMemberAreNotQueries(t *testing.T) {
 	q := newQueries(t)
 	for to, want := range map[uint32]error{0: ErrOtherReceiver, ReceiverID("n00000"): nil, ReceiverID(""): ErrOtherReceiver} {
 		b, _ := q.DatagramTo(to, []byte("x"))
-		r, err := q.Receive(start, b, nil)
+		r, err := q.ReceiveAfter(start, b, nil, 0)
 		wantError(t, "datagram", err, want)
 		testutil.Want(t, "delivered", r.Datagram && string(r.Event.Payload) == "x" && !r.Rebroadcast, want == nil)
 	}
@@ -29,14 +29,14 @@ func TestBroadcastIsDeliveredOnceToOtherApplications(t *testing.T) {
 	b, _ := sender.Broadcast([]byte("x"), random())
 	for _, relayed := range []bool{false, true} {
 		m := WithBroadcast(WithBroadcast(b, false), relayed)
-		r, _ := newQueries(t).Receive(start, m, nil)
+		r, _ := newQueries(t).ReceiveAfter(start, m, nil, 0)
 		testutil.Want(t, "delivered to the application", r.Application, true)
 		testutil.Want(t, "delivered as a query", r.Deliver, false)
 		testutil.Want(t, "named", r.Named, false)
 		testutil.Want(t, "relayed", r.Rebroadcast, relayed)
 		testutil.Want(t, "sender", r.Event.From, "n00000")
 		testutil.Want(t, "payload", string(r.Event.Payload), "x")
-		r, _ = sender.Receive(start, m, nil)
+		r, _ = sender.ReceiveAfter(start, m, nil, 0)
 		testutil.Want(t, "delivered to its sender", r.Application, false)
 	}
 	_, err := sender.Broadcast(make([]byte, BroadcastBytesMax+1), random())

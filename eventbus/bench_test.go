@@ -106,7 +106,7 @@ func BenchmarkQueryReceive(b *testing.B) {
 		m.LTime++
 		now = now.Add(time.Millisecond)
 		message = AppendQuery(message[:0], &m)
-		r, err := q.Receive(now, message, tags)
+		r, err := q.ReceiveAfter(now, message, tags, 0)
 		if err != nil || r.Ack.Message == nil {
 			b.Fatal(r, err)
 		}
@@ -148,7 +148,7 @@ func TestHotPathsDoNotAllocate(t *testing.T) {
 	m.Filters = nil
 	query := AppendQuery(nil, &m)
 	receive(t, q, m)
-	testutil.CheckAllocs(t, "duplicate query", 0, func() { q.Receive(start, query, nil) })
+	testutil.CheckAllocs(t, "duplicate query", 0, func() { q.ReceiveAfter(start, query, nil, 0) })
 	id, _ := ask(t, q, QueryParams{Name: "x", Ack: true}, cluster(100))
 	ack := AppendResponse(nil, &ResponseMessage{LTime: id.LTime, ID: id.ID, From: []byte("n00050"), Flags: FlagAck})
 	testutil.CheckAllocs(t, "ack", 0, func() {

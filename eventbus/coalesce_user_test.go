@@ -49,7 +49,7 @@ func TestCoalescerReplacesOnlyIfAgeAndTimeAgree(t *testing.T) {
 			if tt.window || tt.ages[i] != unknown {
 				a.MergeMessage(&m)
 			}
-			c.Push(start, e)
+			c.Add(start, e)
 		}
 		c.Flush()
 		var got string
@@ -89,7 +89,7 @@ func TestOwnEventReplacesOlderOnesUntilAPeerHasIt(t *testing.T) {
 	for _, shared := range []bool{false, true} {
 		a := newAged().at(100)
 		_, own, _ := a.Send(PendingEvent{Name: "a", Coalesce: true})
-		a.coalescer.Push(start, own)
+		a.coalescer.Add(start, own)
 		if shared {
 			a.coalescer.SetShared(2)
 			a.coalescer.SetShared(1)
@@ -101,7 +101,7 @@ func TestOwnEventReplacesOlderOnesUntilAPeerHasIt(t *testing.T) {
 
 func TestEventWithoutCoalesceIsNotCollected(t *testing.T) {
 	c := NewUserCoalescer(time.Second, time.Second)
-	c.Push(start, Event{Type: User, LTime: 1})
+	c.Add(start, Event{Type: User, LTime: 1})
 	_, delivered := c.Next()
 	testutil.Want(t, "delivered", delivered, true)
 }
@@ -141,7 +141,7 @@ func TestCoalescerReportsWhatItDrops(t *testing.T) {
 
 func TestFlushEndsTheWindowOfUserEvents(t *testing.T) {
 	c := NewUserCoalescer(time.Second, time.Second)
-	c.Push(start, Event{Type: User, Coalesce: true})
+	c.Add(start, Event{Type: User, Coalesce: true})
 	c.Flush()
 	testutil.Want(t, "deadline", c.NextDeadline(), time.Time{})
 }
@@ -150,10 +150,10 @@ func TestEachWindowOfUserEventsBeginsEmpty(t *testing.T) {
 	c := NewUserCoalescer(time.Second, time.Second)
 	for window := range uint64(2) {
 		for range windowEventsMax - 1 {
-			c.Push(start, Event{Type: User, Coalesce: true, LTime: 10*window + 1, Name: "a"})
+			c.Add(start, Event{Type: User, Coalesce: true, LTime: 10*window + 1, Name: "a"})
 		}
-		c.Push(start, Event{Type: User, Coalesce: true, LTime: 10*window + 2, Name: "a"})
-		c.Push(start, Event{Type: User, Coalesce: true, LTime: 10*window + 3, Name: "b"})
+		c.Add(start, Event{Type: User, Coalesce: true, LTime: 10*window + 2, Name: "a"})
+		c.Add(start, Event{Type: User, Coalesce: true, LTime: 10*window + 3, Name: "b"})
 		testutil.Want(t, "events before the end", len(drain(c)), 0)
 		c.Flush()
 		testutil.Want(t, "events at the end", len(drain(c)), 2)
@@ -168,7 +168,7 @@ func TestEachNameOfThePreviousRunReplacesItsOwnEvents(t *testing.T) {
 	for name, want := range map[string]int{"a": 1, "b": 0, "c": 1} {
 		e, _, err := a.MergeMessage(&UserMessage{LTime: 4, Name: []byte(name), Coalesce: true, Age: 9000})
 		testutil.Require(t, err)
-		c.Push(start, e)
+		c.Add(start, e)
 		testutil.Want(t, "deliveries of "+name, len(drain(c)), want)
 	}
 }
@@ -176,7 +176,7 @@ func TestEachNameOfThePreviousRunReplacesItsOwnEvents(t *testing.T) {
 func TestWindowKeepsEqualTimesInTheOrderOfArrival(t *testing.T) {
 	c := NewUserCoalescer(time.Second, time.Second)
 	for _, text := range []string{"b3", "a2", "b1", "a1", "b2"} {
-		c.Push(start, Event{Type: User, Name: text[:1], Payload: []byte(text), LTime: 5, Coalesce: true})
+		c.Add(start, Event{Type: User, Name: text[:1], Payload: []byte(text), LTime: 5, Coalesce: true})
 	}
 	c.Flush()
 	var got []string

@@ -54,7 +54,7 @@ func ExampleQueries() {
 		panic(err)
 	}
 	for _, q := range queries {
-		received, _ := q.Receive(now, message, nil)
+		received, _ := q.ReceiveAfter(now, message, nil, 0)
 		reply, _ := q.Respond(now, received.Event.QueryID(), []byte("3 days"))
 		queries[0].HandleResponse(now, reply.Message) // an agent sends it to reply.To
 	}

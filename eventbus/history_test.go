@@ -73,7 +73,7 @@ func TestFullTimeRejectsQueriesAndRelaysNoDuplicate(t *testing.T) {
 	q.bytesMax = queryNumber(0).size()
 	receive(t, q, QueryMessage{LTime: 1, Flags: FlagNoBroadcast})
 	testutil.Want(t, "duplicate is relayed", receive(t, q, QueryMessage{LTime: 1}).Rebroadcast, false)
-	_, err := q.Receive(start, AppendQuery(nil, &QueryMessage{LTime: 1, ID: 1}), nil)
+	_, err := q.ReceiveAfter(start, AppendQuery(nil, &QueryMessage{LTime: 1, ID: 1}), nil, 0)
 	wantError(t, "another query", err, ErrLTimeFull)
 	testutil.Want(t, "counter", q.Stats().MomentFull, 1)
 }

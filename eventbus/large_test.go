@@ -85,11 +85,11 @@ func TestWindowOfLargeEventsEndsEarly(t *testing.T) {
 	const size = 8192
 	c, payload := NewUserCoalescer(time.Hour, time.Hour), make([]byte, size-4)
 	for i := range 3 * windowLargeBytesMax / size {
-		c.Push(start, Event{Type: User, Coalesce: true, LTime: uint64(i), Name: "same", Payload: payload})
+		c.Add(start, Event{Type: User, Coalesce: true, LTime: uint64(i), Name: "same", Payload: payload})
 	}
 	testutil.Want(t, "events with one name", len(drain(c)), 0)
 	for i := range windowLargeBytesMax/size + 5 {
-		c.Push(start, Event{Type: User, Coalesce: true, LTime: 1, Name: fmt.Sprintf("%04d", i), Payload: payload})
+		c.Add(start, Event{Type: User, Coalesce: true, LTime: 1, Name: fmt.Sprintf("%04d", i), Payload: payload})
 	}
 	testutil.Want(t, "events with different names", len(drain(c)), windowLargeBytesMax/size)
 }

@@ -182,7 +182,7 @@ func TestFilterMatchesLongValue(t *testing.T) {
 		"^.{1,1000}$":        strings.Repeat("a", 500),
 	} {
 		_, m := ask(t, newQueries(t), QueryParams{Name: "q", Tags: map[string]string{"hosts": pattern}}, nil)
-		r, err := newQueries(t).Receive(start, m, map[string]string{"hosts": value})
+		r, err := newQueries(t).ReceiveAfter(start, m, map[string]string{"hosts": value}, 0)
 		if !r.Deliver || r.BadPattern != nil || err != nil {
 			t.Errorf("%s: delivered %v, bad pattern %v, error %v", pattern, r.Deliver, r.BadPattern, err)
 		}
@@ -192,7 +192,7 @@ func TestFilterMatchesLongValue(t *testing.T) {
 func TestFilterTooCostlyForValueIsReported(t *testing.T) {
 	const pattern = "((a?){100}(b?){100}){7}"
 	_, m := ask(t, newQueries(t), QueryParams{Name: "q", Tags: map[string]string{"t": pattern}}, nil)
-	r, err := newQueries(t).Receive(start, m, map[string]string{"t": strings.Repeat("a", 500)})
+	r, err := newQueries(t).ReceiveAfter(start, m, map[string]string{"t": strings.Repeat("a", 500)}, 0)
 	if r.Deliver || err != nil || r.BadPattern == nil || r.BadPattern.Pattern != pattern ||
 		!strings.Contains(r.BadPattern.Error(), "too costly for a value of 500 bytes") {
 		t.Errorf("delivered %v, bad pattern %v, error %v", r.Deliver, r.BadPattern, err)

@@ -406,7 +406,7 @@ func newQueriesOf(t *rapid.T) *Queries {
 func TestForgedQueryTimeIsRejected(t *testing.T) {
 	for _, ltime := range []uint64{math.MaxUint64, lamport.AheadMax + 3} {
 		q := newQueries(t)
-		_, err := q.Receive(start, AppendQuery(nil, &QueryMessage{LTime: ltime}), nil)
+		_, err := q.ReceiveAfter(start, AppendQuery(nil, &QueryMessage{LTime: ltime}), nil, 0)
 		wantError(t, "forged", err, ErrLTime)
 		if q.Time() != 1 {
 			t.Errorf("a forged clock was accepted: %d", q.Time())
@@ -436,7 +436,7 @@ func TestEachQueryAndReplyIsCountedByItsOutcome(t *testing.T) {
 	})
 	q.IgnoreBefore(3)
 	query := func(change func(*QueryMessage)) func() {
-		return func() { m := received(); change(&m); q.Receive(start, AppendQuery(nil, &m), nil) }
+		return func() { m := received(); change(&m); q.ReceiveAfter(start, AppendQuery(nil, &m), nil, 0) }
 	}
 	var id QueryID
 	send := func(ack bool) func() {
@@ -458,7 +458,7 @@ func TestEachQueryAndReplyIsCountedByItsOutcome(t *testing.T) {
 		{query(func(m *QueryMessage) { m.ID, m.SourceNode, m.Flags = 2, []byte("x"), FlagAck }), "Received AckRefused"},
 		{query(func(m *QueryMessage) { m.LTime = 30 }), "Received Forgotten"},
 		{query(func(m *QueryMessage) { m.ID = 3 }), "Old"}, {query(func(m *QueryMessage) { m.LTime = 1 << 40 }), "LTimeRefused"},
-		{func() { q.Receive(start, []byte{4}, nil) }, "Malformed"},
+		{func() { q.ReceiveAfter(start, []byte{4}, nil, 0) }, "Malformed"},
 		{send(false), "Sent RunningMaxReached ExpectedMembersMax"}, {reply("n00001", nil), "AckUnwanted"},
 		{send(true), "Sent RunningMaxReached"}, {func() { q.Start(start, new(QueryParams), nil, random()) }, "RunningRefused"},
 		{reply("n00001", nil), "Acks"}, {reply("n00001", nil), "AckDuplicate"},

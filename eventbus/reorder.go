@@ -41,10 +41,7 @@ type waitingEvent struct {
 // events are delivered immediately.
 func NewReorderBuffer(timeout time.Duration) *ReorderBuffer { return &ReorderBuffer{timeout: timeout} }
 
-// Push adds an event.
-func (r *ReorderBuffer) Push(now time.Time, e Event) { r.PushAfter(now, e, Predecessor{}) }
-
-// PushAfter adds an event whose predecessor has not arrived yet.
+// PushAfter adds an event. after is its predecessor, or zero if the event need not wait for one.
 //
 // A member sends "stop" at time 1 and "start" at time 2. Another member has also used time 1, so
 // the receiver sees no gap when "start" comes first. Only the predecessor makes it wait for "stop".

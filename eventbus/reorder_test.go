@@ -25,7 +25,7 @@ func TestEventWaitsForEarlierOnesUntilTimeout(t *testing.T) {
 	o.Advance(1)
 	push := func(at time.Duration, ltime uint64, want ...uint64) {
 		t.Helper()
-		o.Push(start.Add(at), Event{LTime: ltime})
+		o.PushAfter(start.Add(at), Event{LTime: ltime}, Predecessor{})
 		if got := deliveredTimes(o); !slices.Equal(got, want) {
 			t.Fatalf("after %d: got %v, want %v", ltime, got, want)
 		}
@@ -50,8 +50,8 @@ func TestEventWaitsForEarlierOnesUntilTimeout(t *testing.T) {
 
 func TestEventsOfAPushPullAreSortedWithoutDelay(t *testing.T) {
 	o := NewReorderBuffer(time.Second)
-	o.Push(start, Event{LTime: 5})
-	o.Push(start, Event{LTime: 9})
+	o.PushAfter(start, Event{LTime: 5}, Predecessor{})
+	o.PushAfter(start, Event{LTime: 9}, Predecessor{})
 	o.Advance(6)
 	if got := deliveredTimes(o); !slices.Equal(got, []uint64{5}) || len(o.waiting) != 1 {
 		t.Errorf("got %v and %d waiting, want 5 and one", got, len(o.waiting))
@@ -64,7 +64,7 @@ func TestReplayIsDeliveredInOrder(t *testing.T) {
 	o.Advance(1)
 	var want []uint64
 	for ltime := uint64(20); ltime < 20+ReplaySlots; ltime++ {
-		o.Push(start, Event{LTime: ltime})
+		o.PushAfter(start, Event{LTime: ltime}, Predecessor{})
 		want = append(want, ltime)
 	}
 	o.Advance(20 + ReplaySlots)
@@ -96,7 +96,7 @@ func TestReorderBufferDeliversEachEventOnce(t *testing.T) {
 			for _, i := range rng.Perm(near) {
 				e := Event{LTime: uint64(base + i), Name: fmt.Sprint(base + i)}
 				sent[e.Name] = true
-				o.Push(now, e)
+				o.PushAfter(now, e, Predecessor{})
 				take()
 				if len(o.waiting) > ReorderMax {
 					t.Fatalf("%d wait", len(o.waiting))
@@ -122,7 +122,7 @@ func TestReorderBufferIsBounded(t *testing.T) {
 	o.Advance(1)
 	delivered := 0
 	for i := range ReorderMax + 1 {
-		o.Push(start, Event{LTime: uint64(3 + i/each), Name: fmt.Sprint(i)})
+		o.PushAfter(start, Event{LTime: uint64(3 + i/each), Name: fmt.Sprint(i)}, Predecessor{})
 		for _, ok := o.Next(); ok; _, ok = o.Next() {
 			delivered++
 		}
@@ -178,24 +178,24 @@ func TestEventWaitsForItsPredecessorAlthoughItsTimeHasArrived(t *testing.T) {
 		delivered []string
 		endWait   func(*ReorderBuffer)
 	}{
-		{[]string{"first", "second", "third"}, func(r *ReorderBuffer) { r.Push(start, first) }},
+		{[]string{"first", "second", "third"}, func(r *ReorderBuffer) { r.PushAfter(start, first, Predecessor{}) }},
 		{[]string{"second", "third"}, func(r *ReorderBuffer) { r.Advance(3) }},
 		{[]string{"second", "third", "late"}, func(r *ReorderBuffer) {
 			r.HandleDeadline(start.Add(time.Second))
-			r.Push(start, Event{LTime: 4, Name: "late"})
+			r.PushAfter(start, Event{LTime: 4, Name: "late"}, Predecessor{})
 		}},
 	} {
 		r := NewReorderBuffer(time.Second)
 		r.Advance(1)
-		r.Push(start, Event{LTime: 1, Name: "other"})
+		r.PushAfter(start, Event{LTime: 1, Name: "other"}, Predecessor{})
 		r.PushAfter(start, Event{LTime: 2, Name: "second"}, after)
-		r.Push(start.Add(1), Event{LTime: 3, Name: "third"})
+		r.PushAfter(start.Add(1), Event{LTime: 3, Name: "third"}, Predecessor{})
 		testutil.WantList(t, "at first", names(r), "other")
 		tt.endWait(r)
 		testutil.WantList(t, "later", names(r), tt.delivered...)
 	}
 	r := NewReorderBuffer(time.Second)
-	r.Push(start, Event{LTime: 5, Name: "a"})
+	r.PushAfter(start, Event{LTime: 5, Name: "a"}, Predecessor{})
 	r.Advance(5)
 	testutil.WantList(t, "after its time was reached", names(r), "a")
 
@@ -209,7 +209,7 @@ func TestOnlyItsPredecessorOrADeadlineReleasesAnEvent(t *testing.T) {
 	r := NewReorderBuffer(time.Second)
 	r.Advance(2)
 	r.PushAfter(start, Event{LTime: 2}, predecessorOf(&UserMessage{LTime: 2, After: 1 << 16}))
-	r.Push(start.Add(1), Event{LTime: 3})
+	r.PushAfter(start.Add(1), Event{LTime: 3}, Predecessor{})
 	_, delivered := r.Next()
 	testutil.Want(t, "delivered after another event", delivered, false)
 	r.HandleDeadline(start.Add(time.Second))
@@ -225,11 +225,11 @@ func TestEventDoesNotWaitForAnIgnoredPredecessor(t *testing.T) {
 
 func TestReorderBufferWaitsUntilItsFirstDeadlineOrASetBack(t *testing.T) {
 	r := NewReorderBuffer(time.Second)
-	r.Push(start, Event{LTime: 20})
-	r.Push(start.Add(1), Event{LTime: 10})
+	r.PushAfter(start, Event{LTime: 20}, Predecessor{})
+	r.PushAfter(start.Add(1), Event{LTime: 10}, Predecessor{})
 	testutil.Want(t, "deadline", r.NextDeadline(), start.Add(time.Second))
 	r.SetBack(2)
-	r.Push(start, Event{LTime: 3})
+	r.PushAfter(start, Event{LTime: 3}, Predecessor{})
 	var delivered []uint64
 	for e, ok := r.Next(); ok; e, ok = r.Next() {
 		delivered = append(delivered, e.LTime)
@@ -237,16 +237,16 @@ func TestReorderBufferWaitsUntilItsFirstDeadlineOrASetBack(t *testing.T) {
 	testutil.WantList(t, "delivered", delivered, 10, 20)
 
 	r = NewReorderBuffer(0)
-	r.Push(start, Event{LTime: 20})
+	r.PushAfter(start, Event{LTime: 20}, Predecessor{})
 	_, ok := r.Next()
 	testutil.Want(t, "delivered without a timeout", ok, true)
 }
 
 func TestEachWaitingEventKeepsItsOwnDeadline(t *testing.T) {
 	o := NewReorderBuffer(time.Second)
-	o.Push(start, Event{LTime: 5})
-	o.Push(start.Add(time.Millisecond), Event{LTime: 3})
-	o.Push(start.Add(time.Millisecond), Event{LTime: 7})
+	o.PushAfter(start, Event{LTime: 5}, Predecessor{})
+	o.PushAfter(start.Add(time.Millisecond), Event{LTime: 3}, Predecessor{})
+	o.PushAfter(start.Add(time.Millisecond), Event{LTime: 7}, Predecessor{})
 	testutil.Want(t, "an event is missing", o.HandleDeadline(start.Add(time.Second)), true)
 	testutil.WantList(t, "delivered", deliveredTimes(o), 3, 5)
 	testutil.Want(t, "next deadline", o.NextDeadline(), start.Add(time.Second+time.Millisecond))
@@ -255,9 +255,9 @@ func TestEachWaitingEventKeepsItsOwnDeadline(t *testing.T) {
 func TestPredecessorReleasesAnEventBehindAnother(t *testing.T) {
 	o, stop := NewReorderBuffer(time.Second), Event{LTime: 1, Name: "stop"}
 	o.Advance(1)
-	o.Push(start, Event{LTime: 2})
+	o.PushAfter(start, Event{LTime: 2}, Predecessor{})
 	o.PushAfter(start, Event{LTime: 3}, predecessorOf(&UserMessage{LTime: 3, After: stop.Key().reference(3)}))
-	o.Push(start, stop)
+	o.PushAfter(start, stop, Predecessor{})
 	testutil.WantList(t, "delivered", deliveredTimes(o), 1, 2, 3)
 }
 
@@ -265,7 +265,7 @@ func TestEventsWithEqualTimesKeepTheOrderOfArrival(t *testing.T) {
 	o := NewReorderBuffer(time.Second)
 	o.Advance(1)
 	for _, name := range []string{"3b", "2c", "3a", "2a", "2b", "1a"} {
-		o.Push(start, Event{LTime: uint64(name[0] - '0'), Name: name})
+		o.PushAfter(start, Event{LTime: uint64(name[0] - '0'), Name: name}, Predecessor{})
 	}
 	testutil.WantList(t, "events", eventNames(drain(o)), "1a", "2c", "2a", "2b", "3b", "3a")
 }

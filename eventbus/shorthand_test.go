@@ -1,9 +1,6 @@
 package eventbus
 
-import (
-	"math"
-	"time"
-)
+import "math"
 
 // Check is like CheckLimit, but also rejects an event that does not fit into a gossip packet at the
 // highest Lamport time.
@@ -32,9 +29,6 @@ func (u *UserEvents) Merge(
 ) (e Event, isNew bool, err error) {
 	return u.MergeMessage(&UserMessage{LTime: ltime, Name: []byte(name), Payload: payload, Coalesce: coalesce})
 }
-
-// Push is Add without a result.
-func (c *UserCoalescer) Push(now time.Time, e Event) { c.Add(now, e) }
 
 // Outstanding returns the members whose replies a running query still expects.
 func (q *Queries) Outstanding(id QueryID) []*Member {

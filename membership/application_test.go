@@ -159,8 +159,8 @@ func TestApplicationStateIsAnUnknownFieldForOthers(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	state := &swim.State{User: w.hosts[0].encodeUserState(w.now)}
 	with := (&ApplicationState{From: "n9", State: make([]byte, 100_000)}).AddTo(state, new([]byte))
-	if HasApplicationState(state) || !HasApplicationState(with) {
-		t.Error("HasApplicationState is wrong for one of the two states")
+	if StateRequest(state) != nil || StateRequest(with) == nil {
+		t.Error("StateRequest is wrong for one of the two states")
 	}
 	old, err := roster.DecodePushPull(with.User, nil)
 	if err != nil || len(old.StatusLTimes) != 1 {

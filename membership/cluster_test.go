@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/membership/internal/effect"
 	"serf/membership/internal/env"
 	"serf/membership/internal/spread"
 	"serf/membership/internal/wire"
@@ -59,7 +60,7 @@ func TestJoinMakesOneCluster(t *testing.T) {
 func TestJoinReportsUnreachableTargets(t *testing.T) {
 	w := newWorld(t, 2, 3, func(c *Config) { c.JoinDialsMax = 2 })
 	w.hosts[2].crash()
-	if d := w.hosts[0].join(w.hosts[2]); !errors.Is(d.Err, ErrJoinFailed) || d.Joined != 0 || len(d.Failures) != 1 {
+	if d := w.hosts[0].join(w.hosts[2]); !errors.Is(d.Err, effect.ErrJoinFailed) || d.Joined != 0 || len(d.Failures) != 1 {
 		t.Errorf("join of a dead host: %+v", d)
 	}
 	if got := w.hosts[0].table.Time(); got != 1 {
@@ -394,7 +395,7 @@ func TestTagsReachAll(t *testing.T) {
 	h := w.hosts[1]
 	tags := map[string]string{"role": "db", "dc": "east"}
 	h.do(func(c *Cluster, now time.Time) error { return c.SetTags(now, 3, tags) })
-	if !maps.Equal(h.View().Local.Tags, tags) || !maps.Equal(h.Tags(), tags) {
+	if !maps.Equal(h.View().Local.Tags, tags) || !maps.Equal(h.env.Tags(), tags) {
 		t.Errorf("own tags %v, want %v", h.View().Local.Tags, tags)
 	}
 	if d := h.wait(3); d.Err != nil {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"serf/membership/internal/query"
-	"serf/membership/internal/reconnect"
 	"serf/membership/internal/roster"
 	"serf/membership/internal/spread"
 	"serf/membership/internal/wire"
@@ -14,7 +13,7 @@ import (
 )
 
 // Join exchanges member lists with the members at the targets, at first JoinDialsMax concurrently.
-// Done contains the number of targets that responded; its Err is ErrJoinFailed if there were none.
+// Done contains the number of targets that responded; its Err is set if there were none.
 // With ignoreOld, user events from before the join are not delivered. Without it, the latest ones
 // are, unless an earlier Join has ignored them.
 //
@@ -31,12 +30,8 @@ func (c *Cluster) Join(now time.Time, token Token, targets []JoinTarget, ignoreO
 	return nil
 }
 
-// SeedsMax is the maximum number of seeds. Each is compared with all members whenever one of them
-// is to be contacted.
-const SeedsMax = reconnect.SeedsMax
-
 // ReplaceSeeds replaces the addresses of Config.Seeds, for example after a change in DNS. Addresses
-// beyond SeedsMax are ignored. The slices are copied.
+// beyond [serf/membership/internal/reconnect.SeedsMax] are ignored. The slices are copied.
 //
 // resolved are the current answers for host names and lists. This member merges with any agent
 // there. An address in literal, like those of Config.Seeds, says less: once its member has left or

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/membership/internal/roster"
 	"serf/sim/testutil"
 	"serf/swim"
 )
@@ -137,7 +138,7 @@ func TestFullTableAndProbesAreReported(t *testing.T) {
 	w := newWorld(t, 1, 3, func(c *Config) { c.MembersMax, c.ReportProbes, c.Encrypted = 2, true, true })
 	var full, probed bool
 	w.hosts[0].noticed = func(n *Notice) {
-		full, probed = full || errors.Is(n.Err, ErrMembersFull), probed || n.Swim.Kind == swim.EventPingAcked
+		full, probed = full || errors.Is(n.Err, roster.ErrMembersFull), probed || n.Swim.Kind == swim.EventPingAcked
 	}
 	w.hosts[1].join(w.hosts[0])
 	w.hosts[2].join(w.hosts[0])

@@ -15,8 +15,6 @@ type (
 	// QueryParams describes a query and the members that it is for. See
 	// [serf/eventbus.QueryParams].
 	QueryParams = eventbus.QueryParams
-	// KeyResult contains the responses to a key operation. See [serf/eventbus.KeyResult].
-	KeyResult = eventbus.KeyResult
 	// JoinTarget is a join address, with the member's name if that is known. See
 	// [serf/membership/snapshot.JoinTarget].
 	JoinTarget = snapshot.JoinTarget
@@ -26,9 +24,6 @@ type (
 type (
 	// Effect is an action for the driver. See [serf/membership/internal/effect.Effect].
 	Effect = effect.Effect
-	// EffectKind says which action an Effect is, such as [EffectSwim]. See
-	// [serf/membership/internal/effect.Kind].
-	EffectKind = effect.Kind
 	// Token identifies a command in its Done. See [serf/membership/internal/effect.Token].
 	Token = effect.Token
 	// Done reports the end of a command. See [serf/membership/internal/effect.Done].
@@ -48,12 +43,9 @@ type (
 	ApplicationState = effect.ApplicationState
 	// Notice reports something for the log. See [serf/membership/internal/effect.Notice].
 	Notice = effect.Notice
-	// NoticeKind is the type of a Notice, such as [NoticeMember]. See
-	// [serf/membership/internal/effect.NoticeKind].
-	NoticeKind = effect.NoticeKind
 )
 
-// The values of EffectKind. [serf/membership/internal/effect.KindSwim] describes them.
+// The values of Effect.Kind. [serf/membership/internal/effect.KindSwim] describes them.
 const (
 	EffectSwim     = effect.KindSwim
 	EffectEvent    = effect.KindEvent
@@ -68,7 +60,7 @@ const (
 	EffectDatagram = effect.KindDatagram
 )
 
-// The values of NoticeKind. [serf/membership/internal/effect.NoticeSwim] describes them.
+// The values of Notice.Kind. [serf/membership/internal/effect.NoticeSwim] describes them.
 const (
 	NoticeSwim         = effect.NoticeSwim
 	NoticeMember       = effect.NoticeMember

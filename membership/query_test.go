@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/membership/internal/effect"
 	"serf/sim/testutil"
 )
 
@@ -227,8 +228,8 @@ func TestOldProtocolRespondsToQueries(t *testing.T) {
 		}
 	})
 	w.joinAll()
-	if _, err := w.hosts[1].Query(w.now, 1, QueryParams{Name: "who"}); !errors.Is(err, ErrQueryVersion) {
-		t.Errorf("query with protocol 3: %v, want %v", err, ErrQueryVersion)
+	if _, err := w.hosts[1].Query(w.now, 1, QueryParams{Name: "who"}); !errors.Is(err, effect.ErrQueryVersion) {
+		t.Errorf("query with protocol 3: %v, want %v", err, effect.ErrQueryVersion)
 	}
 	w.hosts[0].ask(1, QueryParams{Name: "who"})
 	w.respondUntil(time.Minute, w.hosts[0].isDone(1))

@@ -1,8 +1,6 @@
 package membership
 
 import (
-	"maps"
-
 	"serf/membership/internal/env"
 	"serf/swim"
 )
@@ -62,9 +60,6 @@ func (c *Cluster) Detected(name string) (m swim.MemberState, known bool) { retur
 func (c *Cluster) LamportTimes() (member, event, query uint64) {
 	return c.table.Time(), c.events.Time(), c.queries.Time()
 }
-
-// Tags returns a copy of the local member's tags.
-func (c *Cluster) Tags() map[string]string { return maps.Clone(c.env.Tags()) }
 
 // Knows reports whether there is a member with the name, in any status.
 func (c *Cluster) Knows(name string) bool { return c.table.Member(name) != nil }

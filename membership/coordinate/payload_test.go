@@ -1,6 +1,7 @@
 package coordinate
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"math"
@@ -19,14 +20,19 @@ const longBytes = 130
 // longPayload returns the payload for c in the encoding of HashiCorp Serf.
 func longPayload(c *Coordinate) []byte {
 	dst := msgpack.AppendMap([]byte{version}, 4)
-	dst = msgpack.AppendFloat(msgpack.AppendRawString(dst, "Adjustment"), c.Adjustment)
-	dst = msgpack.AppendFloat(msgpack.AppendRawString(dst, "Error"), c.Error)
-	dst = msgpack.AppendFloat(msgpack.AppendRawString(dst, "Height"), c.Height)
+	dst = appendLongFloat(msgpack.AppendRawString(dst, "Adjustment"), c.Adjustment)
+	dst = appendLongFloat(msgpack.AppendRawString(dst, "Error"), c.Error)
+	dst = appendLongFloat(msgpack.AppendRawString(dst, "Height"), c.Height)
 	dst = msgpack.AppendArray(msgpack.AppendRawString(dst, "Vec"), Dimensions)
 	for _, x := range c.Vec {
-		dst = msgpack.AppendFloat(dst, x)
+		dst = appendLongFloat(dst, x)
 	}
 	return dst
+}
+
+// appendLongFloat appends v as a 64-bit float of MessagePack.
+func appendLongFloat(dst []byte, v float64) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, 0xcb), math.Float64bits(v))
 }
 
 func TestPayloadRoundTrip(t *testing.T) {

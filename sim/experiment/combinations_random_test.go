@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"serf/sim"
+	"serf/sim/experiment/internal/sweep"
 	"serf/sim/testutil"
 )
 
@@ -181,7 +182,7 @@ func checkSweep(t *testing.T, c combination) {
 
 	var runs []*Report
 	for _, line := range bytes.Split(bytes.TrimSpace(results), []byte("\n"))[1:] {
-		var point SweepResult
+		var point sweep.Result
 		if err := json.Unmarshal(line, &point); err != nil || point.Found == nil {
 			t.Fatalf("%s: %v", line, err)
 		}

@@ -21,6 +21,3 @@ func ParseSettings(text string) (Settings, error) { return setting.Parse(text) }
 
 // SettingsOf returns the settings in which c differs from its profile.
 func SettingsOf(c membership.Config, profile string) Settings { return setting.Of(c, profile) }
-
-// SettingNames returns the sorted names of all settings.
-func SettingNames() []string { return setting.Names() }

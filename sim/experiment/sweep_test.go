@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/sim/experiment/internal/setting"
 	"serf/sim/testutil"
 )
 
@@ -224,7 +225,7 @@ func TestEverySettingCanHaveAList(t *testing.T) {
 			t.Errorf("%s: %v", text, got)
 		}
 	}
-	for _, name := range SettingNames() {
+	for _, name := range setting.Names() {
 		_, err := ParseSweep(strings.NewReader(fmt.Sprintf(`{"scenario": "idle", %q: ["x"]}`, name)))
 		if want := "sweep: " + name + `: "x" is not`; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

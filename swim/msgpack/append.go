@@ -98,12 +98,6 @@ func AppendBool(dst []byte, v bool) []byte {
 	return append(dst, 0xc2)
 }
 
-// AppendFloat appends v as a 64-bit float.
-func AppendFloat(dst []byte, v float64) []byte {
-	u := math.Float64bits(v)
-	return append(dst, 0xcb, byte(u>>56), byte(u>>48), byte(u>>40), byte(u>>32), byte(u>>24), byte(u>>16), byte(u>>8), byte(u))
-}
-
 // AppendStr8String appends s in the new format: fixstr, str8, str16 or str32. It differs from
 // AppendRawString for strings of 32 to 255 bytes.
 func AppendStr8String(dst []byte, s string) []byte {

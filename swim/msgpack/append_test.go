@@ -66,7 +66,6 @@ func TestOtherValuesAreWrittenLikeTheLibrary(t *testing.T) {
 	}{
 		{"true", AppendBool(nil, true), true},
 		{"false", AppendBool(nil, false), false},
-		{"float", AppendFloat(nil, -1.5), -1.5},
 		{"empty string", AppendRawString(nil, ""), ""},
 		{"31 bytes", AppendRawString(nil, string(long[:31])), string(long[:31])},
 		{"32 bytes", AppendRawString(nil, string(long[:32])), string(long[:32])},

@@ -66,9 +66,6 @@ func (a *ApplicationState) AddTo(s *swim.State, buf *[]byte) *swim.State {
 	return &with
 }
 
-// HasApplicationState reports whether s includes the state of an application, which may be empty.
-func HasApplicationState(s *swim.State) bool { return bytes.HasPrefix(s.User, []byte(stateHeadWith)) }
-
 // StateRequest returns the fields Sum and Merged of the application state in the request s. It
 // returns nil if there is none, or if s is nil.
 func StateRequest(s *swim.State) *ApplicationState {

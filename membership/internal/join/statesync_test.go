@@ -18,7 +18,7 @@ import (
 func withState(s *env.Settings) { s.ApplicationState = true }
 
 func (s scene) searching() bool {
-	return effect.HasApplicationState(s.js.WithStateRequest(&swim.State{User: []byte("\x02\x86")}))
+	return effect.StateRequest(s.js.WithStateRequest(&swim.State{User: []byte("\x02\x86")})) != nil
 }
 
 func TestSearchAsksEachAliveMemberOnce(t *testing.T) {
@@ -28,7 +28,7 @@ func TestSearchAsksEachAliveMemberOnce(t *testing.T) {
 	s.start(1, 1, false)
 	s.end(2, nil)
 	testutil.Want(t, "requests ask for the state", s.searching(), true)
-	testutil.Want(t, "joins ask for the state", effect.HasApplicationState(s.js.WithStateRequest(&swim.State{Join: true, User: []byte("\x02\x86")})), false)
+	testutil.Want(t, "joins ask for the state", effect.StateRequest(s.js.WithStateRequest(&swim.State{Join: true, User: []byte("\x02\x86")})) != nil, false)
 	s.run(2 * time.Second)
 	testutil.WantList(t, "push/pulls", s.Times("push/pull"), 250*time.Millisecond, 500*time.Millisecond, 750*time.Millisecond, time.Second)
 	testutil.WantList(t, "result", s.Times("done"), 1250*time.Millisecond)
