@@ -23,7 +23,7 @@ func (c *Cluster) HandleDeadline(now time.Time) {
 	if c.due <= at {
 		c.env.MarkChanged()
 		c.inOwnTimers = true
-		c.fireOwnTimers(now, at)
+		c.fireOwnTimers(now)
 		c.inOwnTimers = false
 	}
 	if c.nextSwimDeadline() <= at {
@@ -38,51 +38,76 @@ func (c *Cluster) HandleDeadline(now time.Time) {
 	c.endInputIfChanged(now)
 }
 
-// fireOwnTimers processes the expired timers outside the failure detector. Parts may call the
-// failure detector, but only drainSwim takes its outputs. Seeded runs depend on this order.
-func (c *Cluster) fireOwnTimers(now time.Time, at int64) {
-	c.events.FireCoalescers(now)
-	c.queries.Fire(now)
-	c.table.Fire(at, func(name string) bool { return env.IsAlive(c.node.Lookup(name)) })
-	if c.events.StartupDeadline() <= at {
+// fireOwnTimers processes the timers outside the failure detector. Each does nothing unless it has
+// expired. Seeded runs depend on their order.
+//
+// Any timer may call the failure detector, so drainSwim follows each one. Otherwise the next timer
+// could act on a member table that lacks the result, or change what a waiting push/pull contains.
+func (c *Cluster) fireOwnTimers(now time.Time) {
+	for _, fire := range [...]func(now time.Time){
+		c.events.FireCoalescers,
+		c.queries.Fire,
+		c.fireTable,
+		c.fireStartupBuffer,
+		c.fireReorder,
+		c.events.DeliverOrdered,
+		c.fireRepair,
+		c.fireCommands,
+		c.joins.Fire,
+		c.fireRecorder,
+		c.reconnect.FireRejoin,
+		c.leave.FireLingering,
+		c.joins.FireStateSync,
+		c.reconnect.FireReconnect,
+		c.reconnect.FireSeek,
+		c.queries.FireVote,
+		c.leave.Fire,
+	} {
+		fire(now)
+		c.drainSwim(now)
+	}
+}
+
+func (c *Cluster) fireTable(now time.Time) {
+	c.table.Fire(c.env.At(now), func(name string) bool { return env.IsAlive(c.node.Lookup(name)) })
+}
+
+func (c *Cluster) fireStartupBuffer(now time.Time) {
+	if c.events.StartupDeadline() <= c.env.At(now) {
 		c.deliverChanges(now)
 		c.events.ReleaseStartupBuffer(now)
 	}
-	if c.repair.ReorderDeadline() <= at {
+}
+
+func (c *Cluster) fireReorder(now time.Time) {
+	if c.repair.ReorderDeadline() <= c.env.At(now) {
 		c.deliverChanges(now)
 		c.repair.FireReorder(now)
 	}
-	c.events.DeliverOrdered(now)
+}
+
+func (c *Cluster) fireRepair(now time.Time) {
 	compared := c.repair.Fire(now)
-	c.drainSwim(now)
 	if compared != nil {
+		// The merge changes the member table, so the outputs from before it are handled first.
+		c.drainSwim(now)
 		c.mergeComparison(now, compared)
 	}
-	c.commands.Fire(at)
-	c.joins.Fire(now)
-	c.drainSwim(now)
-	if c.recorder.Deadline() <= at {
+}
+
+func (c *Cluster) fireCommands(now time.Time) { c.commands.Fire(c.env.At(now)) }
+
+func (c *Cluster) fireRecorder(now time.Time) {
+	if c.recorder.Deadline() <= c.env.At(now) {
 		c.recorder.RecordClock(c.table.LamportClock())
 	}
-	c.reconnect.FireRejoin(now)
-	c.drainSwim(now)
-	c.leave.FireLingering(now)
-	c.joins.FireStateSync(now)
-	c.drainSwim(now)
-	c.reconnect.FireReconnect(now)
-	c.drainSwim(now)
-	c.reconnect.FireSeek(now)
-	c.drainSwim(now)
-	c.queries.FireVote(now)
-	c.leave.Fire(now)
-	c.drainSwim(now)
 }
 
 // mergeComparison merges the reply to a comparison of ranges.
 func (c *Cluster) mergeComparison(now time.Time, s *swim.State) {
 	before := c.repair.MemberSum()
 	c.node.MergeMembers(now, s.Members)
-	c.drainSwim(now)
+	c.drainSwim(now) // the statuses in the user state may be those of the new members
 	if state := c.mergeUserState(now, s.User, delivery.MergeOptions{}); state != nil {
 		c.correctStatuses(now, state, s.Members)
 	}
