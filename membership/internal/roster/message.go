@@ -40,10 +40,7 @@ type userState struct {
 	statuses             *statusList
 	ltime, events, query uint64 // the Lamport clocks
 	replay               []byte // the latest user events, encoded
-
-	// Only used by Shared:
-	encoded []byte
-	decoded *PushPull
+	encoded              []byte // the result of encode; only used by Shared
 }
 
 // encode returns the encoded user state:

@@ -106,6 +106,24 @@ func (y *Syncer) cachedStatuses() []byte {
 	return y.t.statuses.encoded
 }
 
+// statusesToMerge returns s with the statuses that Merge must apply, and counts the others as
+// ignored.
+func (y *Syncer) statusesToMerge(s *PushPull) PushPull {
+	stats, own := &y.t.env.Stats, y.t.statuses
+	stats.JoinStale += uint64(s.Stale)
+	switch {
+	case !s.Same:
+		return *s
+	case own != nil && slices.Equal(s.LeftMembers, own.left):
+		stats.LeftRepeated += uint64(len(own.left))
+		stats.JoinStale += uint64(own.len - len(own.left))
+		return PushPull{}
+	}
+	// Other members have left at the peer, or a clock that was set back has changed the local
+	// statuses since they were compared.
+	return PushPull{StatusLTimes: y.statusLTimes(), LeftMembers: s.LeftMembers}
+}
+
 // statusLTimes returns the statuses of cachedStatuses in their decoded form.
 func (y *Syncer) statusLTimes() []StatusLTime {
 	list := make([]StatusLTime, 0, y.t.count)

@@ -40,10 +40,7 @@ func (y *Syncer) isOmitted(now int64) func(r *record) bool {
 // immutable.
 func (y *Syncer) Encode(now int64, k wire.Clocks, replay []byte) []byte {
 	state := userState{statuses: y.encodeStatuses(y.isOmitted(now)), ltime: k.Member, events: k.Event, query: k.Query, replay: replay}
-	if y.t.shared != nil && y.t.statuses == state.statuses {
-		return y.t.shared.encodeUserState(state)
-	}
-	return state.encode()
+	return y.t.encodeUserState(state)
 }
 
 // EncodeRanges returns a user state without events for the members in the selected ranges, and the
@@ -77,45 +74,13 @@ func (y *Syncer) SelectDeparted(selected []bool, ltime uint64) {
 	}
 }
 
-// Decode decodes a user state. Members with equal statuses share the result of a shared
-// state. It must not be modified, except for the order of events.
-func (y *Syncer) Decode(b []byte) (*PushPull, error) {
-	statuses := y.cachedStatuses()
-	if y.t.shared == nil || statuses == nil {
-		return DecodePushPull(b, y)
-	}
-	for i := range y.t.shared.userStates {
-		u := &y.t.shared.userStates[i]
-		if u.statuses == nil || !sameMemory(u.encoded, b) || !sameMemory(u.statuses.encoded, statuses) {
-			continue
-		}
-		if u.decoded == nil {
-			var err error
-			if u.decoded, err = DecodePushPull(b, y); err != nil {
-				return nil, err
-			}
-		}
-		return u.decoded, nil
-	}
-	return DecodePushPull(b, y)
-}
-
-// sameMemory reports whether a and b are the same slice.
-func sameMemory(a, b []byte) bool { return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0] }
+// Decode decodes a user state. It omits statuses that would change nothing; see PushPull.
+func (y *Syncer) Decode(b []byte) (*PushPull, error) { return DecodePushPull(b, y) }
 
 // Merge applies a peer's member statuses: first the left members, then all others as join intents.
 // It returns the last error, if any.
-func (y *Syncer) Merge(now int64, s *PushPull) (last error) {
-	// A clock that was set back may have changed the statuses since they were compared.
-	if s.Same && y.t.statuses != nil && slices.Equal(s.LeftMembers, y.t.statuses.left) {
-		y.t.env.Stats.LeftRepeated += uint64(len(y.t.statuses.left))
-		y.t.env.Stats.JoinStale += uint64(y.t.statuses.len - len(y.t.statuses.left))
-		return nil
-	}
-	if s.Same {
-		s.StatusLTimes = y.statusLTimes()
-	}
-	y.t.env.Stats.JoinStale += uint64(s.Stale)
+func (y *Syncer) Merge(now int64, received *PushPull) (last error) {
+	s := y.statusesToMerge(received)
 	left := make(map[string]uint64, len(s.LeftMembers))
 	for _, name := range s.LeftMembers {
 		left[name] = 0
@@ -149,13 +114,6 @@ func (y *Syncer) Merge(now int64, s *PushPull) (last error) {
 	return last
 }
 
-// Compact lets the table share equal records with the other tables of a simulation.
-func (y *Syncer) Compact() {
-	if y.t.shared != nil {
-		y.t.records.Unify(&y.t.shared.records, (*record).hash)
-	}
-}
-
 // Correct applies what follows from both parts of a merged push/pull together. It returns the leave
 // intents to gossip.
 func (y *Syncer) Correct(now int64, s *PushPull, members []swim.MemberState) []wire.LeaveIntent {
@@ -170,7 +128,7 @@ func (y *Syncer) Correct(now int64, s *PushPull, members []swim.MemberState) []w
 // would list it as left while the other side lists it as failed. The peer's push/pull shows the
 // case: it has a join intent from after the leave, and the member is neither left nor alive there.
 func (y *Syncer) failMissedReturns(state *PushPull, members []swim.MemberState) {
-	if state.Same || y.t.left == 0 {
+	if y.t.left == 0 {
 		return
 	}
 	var excluded map[string]bool // left or alive at the peer
@@ -215,7 +173,7 @@ func leftOrAlive(state *PushPull, members []swim.MemberState) map[string]bool {
 // An operator prunes a crashed member while the peer is cut off. Without a repetition, that peer
 // would list the member as failed until it is reaped, a day later by default.
 func (y *Syncer) missedPrunes(now int64, state *PushPull, members []swim.MemberState) (missed []wire.LeaveIntent) {
-	if len(y.t.prunes.done) == 0 || state.Same {
+	if len(y.t.prunes.done) == 0 {
 		return nil
 	}
 	for i := range state.StatusLTimes {

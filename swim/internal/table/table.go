@@ -50,6 +50,7 @@ type Table struct {
 	sum           uint64 // see Sum
 	otherVersions int    // members whose protocol versions differ from the local ones
 	views         views
+	isViewCommon  bool // other tables have the list of members of the last View; see ForgetView
 }
 
 // Editor is a Table whose records can be changed. Code that only reads them gets the Table.

@@ -19,8 +19,8 @@ type View struct {
 type views struct {
 	generation uint64
 	latest     *View
-	shared     bool                // other nodes have the same list of members
-	table      paged.Table[Record] // the records in latest
+	members    []MemberState       // the last result of refresh, or nil
+	table      paged.Table[Record] // the records in members
 }
 
 // retiredMax is the number of released identities that are kept for the next View.
@@ -32,14 +32,8 @@ func (t *Table) View() *View {
 	if t.views.latest != nil && t.views.latest.Generation == t.views.generation {
 		return t.views.latest
 	}
-	next := &View{Generation: t.views.generation}
-	if t.names.lists.enabled {
-		next.Members, t.views.shared = t.gather()
-	} else {
-		next.Members = t.refresh()
-	}
-	t.views.latest = next
-	return next
+	t.views.latest = &View{Generation: t.views.generation, Members: t.listMembers()}
+	return t.views.latest
 }
 
 // Generation returns the Generation that the next View will have.
@@ -52,27 +46,6 @@ func (t *Table) Compact() {
 	}
 }
 
-// gather returns all members, and whether other nodes have the same list. It costs more than
-// refresh but needs no previous list. In large simulations this saves a list for each node.
-func (t *Table) gather() (members []MemberState, common bool) {
-	members = t.names.lists.buffer(t.Len())
-	for _, member := range t.names.index.All(t.names.name) {
-		if r := t.Get(member); r.Known() {
-			members = append(members, t.State(r))
-		}
-	}
-	return t.names.lists.share(members)
-}
-
-// ForgetView releases a view that no other node has in common, and shares equal table pages with
-// other nodes.
-func (t *Table) ForgetView() {
-	t.records.Unify(&t.names.pages, func(r *Record) uint64 { return uint64(*r) })
-	if !t.views.shared {
-		t.views.latest = nil
-	}
-}
-
 // change is a member whose record differs from that in the last view.
 type change struct {
 	name string
@@ -81,10 +54,7 @@ type change struct {
 
 // refresh applies the changes since the last view to its list of members.
 func (t *Table) refresh() []MemberState {
-	var old []MemberState
-	if t.views.latest != nil {
-		old = t.views.latest.Members
-	}
+	old := t.views.members
 	var changes []change
 	for i := range t.records.Changes(&t.views.table) {
 		changes = append(changes, change{name: t.names.name(i), is: t.Get(i)})
@@ -104,7 +74,7 @@ func (t *Table) refresh() []MemberState {
 		}
 	}
 	merged = append(merged, old...)
-	t.views.table = t.records.Share()
+	t.views.members, t.views.table = merged, t.records.Share()
 	for _, info := range t.retired {
 		t.names.release(info)
 	}
@@ -116,7 +86,7 @@ func (t *Table) refresh() []MemberState {
 // last one, the identity is released afterwards, because the changes are found by member index and
 // need the name.
 func (t *Table) retire(info uint32) {
-	if t.views.latest == nil || t.names.lists.enabled {
+	if t.views.members == nil {
 		t.names.release(info)
 		return
 	}
