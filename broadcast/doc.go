@@ -1,7 +1,8 @@
 // Package broadcast implements a transmit-limited queue: each message is added to outgoing packets
 // until it has been sent often enough to reach all members with high probability.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
+// This package is an internal part of the agent. Its API is not stable, except for the types that
+// package agent or swim uses in its own API. Programs that embed a member import package agent.
 //
 // Start with New and Push. TakeFor fills a packet.
 //

@@ -1,7 +1,8 @@
 // Package eventbus implements user events and queries: encoding, duplicate detection, ordering,
 // coalescing and subscriber buffers.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
+// This package is an internal part of the agent. Its API is not stable, except for the types that
+// package agent or swim uses in its own API. Programs that embed a member import package agent.
 //
 // Subscribers start with NewRing and ParseFilter. A member uses NewUserEvents and NewQueries.
 //

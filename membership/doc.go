@@ -2,7 +2,9 @@
 // leaves, tags, user events, queries, encryption keys and snapshots to the failure detector of
 // package swim.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
+// This package is an internal part of the agent. Its API is not stable, except for [ErrNoRelay],
+// [TagsBytesMax] and the types that package agent uses in its own API. Programs that embed a member
+// import package agent.
 //
 // A [Cluster] is one member with its view of the cluster. Like a swim.Node, it has no goroutines,
 // clock or sockets, and needs a driver. The driver calls a method for each input and each command,

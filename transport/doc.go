@@ -1,7 +1,10 @@
 // Package transport sends and receives UDP packets and TCP streams on one port. Packages envelope
 // and swim define their contents.
 //
-// Programs that embed a member can use this package together with package agent.
+// Programs that embed a member can use this package together with package agent. Its API is not
+// stable, except for [Transport], [Config], [Listen], [Net], [Batch], [Outgoing], [RemoteAddr],
+// [Refused], [Unreachable], [AdvertiseAddr], [ErrNoAdvertise], [StreamsMax] and the types that they
+// use.
 //
 // Start with Listen. Then call ReadBatch in one goroutine and Accept in another.
 //

@@ -5,8 +5,8 @@
 //   - _http._tcp.serf.internal and http.service.serf.internal are the alive members with the tag
 //     port_http, which contains the port.
 //
-// Programs that embed a member can use this package together with package agent. Start with Listen;
-// Server.Close stops it.
+// Programs that embed a member can use this package together with package agent, but its API is not
+// stable. Start with Listen; Server.Close stops it.
 //
 // Server receives requests over UDP and TCP. It answers each one from the latest view of the agent,
 // so that nothing has to be updated when members change. The type zone knows the names, and

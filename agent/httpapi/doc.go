@@ -1,7 +1,8 @@
 // Package httpapi serves an agent over HTTP: health checks, metrics for Prometheus, its target
 // list, and the members as JSON. Start with New and Server.Serve; routes lists all paths.
 //
-// Programs that embed a member can use this package together with package agent.
+// Programs that embed a member can use this package together with package agent. Its import path
+// will stay, but its API is not stable.
 //
 // # Access
 //

@@ -1,6 +1,7 @@
 // Package typo computes edit distances for "did you mean" hints.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
+// This package is an internal part of the agent. Its API is not stable. Programs that embed a
+// member import package agent.
 package typo
 
 // WordBytesMax limits the compared words. All commands, flags and keys are shorter.

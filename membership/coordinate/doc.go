@@ -1,7 +1,8 @@
 // Package coordinate implements Vivaldi network coordinates, which estimate round-trip times
 // between members.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
+// This package is an internal part of the agent. Its API is not stable, except for the types that
+// package agent or swim uses in its own API. Programs that embed a member import package agent.
 //
 // Start with New and Client.HandleAck, which processes the ack of a probe. Client.Coordinate
 // returns the local coordinate, and Coordinate.DistanceTo estimates the round-trip time between

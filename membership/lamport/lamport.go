@@ -1,6 +1,7 @@
 // Package lamport implements a Lamport clock, which orders intents, user events and queries.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
+// This package is an internal part of the agent. Its API is not stable. Programs that embed a
+// member import package agent.
 //
 // Start with Clock: Time returns the time of the next message, Witness applies the time of a
 // received message, and Follow the clock of a peer.

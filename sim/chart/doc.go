@@ -1,5 +1,5 @@
 // Package chart draws line charts and timelines as SVG in a single HTML page, without scripts,
-// fonts or other external resources.
+// fonts or other external resources. Its API is not stable.
 //
 // Start with Chart or Bands. Both are plain data that can be stored as JSON, and have a method
 // HTML. Page writes a complete document.

@@ -1,5 +1,5 @@
 // Package experiment runs scenarios, studies, sweeps and random trials on simulated clusters and
-// reports the results.
+// reports the results. Its API is not stable.
 //
 // Start with Scenarios and Scenario.Run, or with DrawTrial and Trial.Run. The command cmd/serfsim
 // gives access to all of them.

@@ -21,7 +21,7 @@ import (
 	"serf/sim/testutil"
 )
 
-var updateAPI = flag.Bool("update", false, "write the names of packages for programs to testdata/api.txt")
+var updateAPI = flag.Bool("update", false, "write the stable names to testdata/api.txt")
 
 const apiFile = "testdata/api.txt"
 
@@ -31,14 +31,50 @@ const internalPart = "This package is an internal part"
 // testTools matches the packages that only test this project. Their API may change.
 var testTools = regexp.MustCompile(`^serf/sim/(real|testutil|mutants|transcript|lint)(/|$)`)
 
-// TestImportingProgramsStillCompile compares the exported names of the packages for programs with a
-// recorded list, so that each change shows in a review. Each line is one name with its type, or one
-// field or method. An update removes any line except those of the names that the manual shows.
-// Internal parts and testTools may change freely.
+// stableNames has the names that programs can rely on, by package; nil stands for all of them. The
+// types that these names use are stable, too.
+var stableNames = map[string][]string{
+	"agent": nil, "agent/agenttest": nil, "agent/compat/memberlist": nil, "agent/compat/serf": nil,
+	"swim": nil,
+
+	"agent/httpapi": {}, // only its import path
+	"agent/journal": {"New"},
+	"agent/rpc":     {"Dial", "Options", "Client"},
+	"membership":    {"ErrNoRelay", "TagsBytesMax"},
+	"transport": {
+		"Transport", "Config", "Listen", "Net", "Batch", "Outgoing", "RemoteAddr", "Refused",
+		"Unreachable", "AdvertiseAddr", "ErrNoAdvertise", "StreamsMax",
+	},
+	"transport/envelope": {
+		"Config", "LabelMode", "NewKeyring", "NewSealer", "NewOpener", "NewScanner",
+		"NewNonceCounter", "NonceSeedBytes", "Sealer",
+	},
+}
+
+// changeableParts are the fields and methods of stable types that exist only for this module.
+var changeableParts = []string{
+	"agent.Agent.ForDoctor", "agent.Agent.ForRuns", "agent.Agent.ForValues",
+	"membership.Config.Shared", "membership.Config.Populated", "membership.Config.Recovered",
+	"membership.Config.SnapshotEnabled",
+	"swim.Config.Directory", "swim.Config.Population", "swim.Config.Variant",
+	"swim.Node.Attach", "swim.Node.RelaysOnce",
+}
+
+// stableLinesMax limits the list. One new field can make all types of another package stable.
+const stableLinesMax = 1800
+
+// TestImportingProgramsStillCompile compares the stable names with a recorded list, so that each
+// change shows in a review. Each line is one name with its type, or one field or method. An update
+// removes any line except those of the names that the manual shows. All other names may change
+// freely.
 func TestImportingProgramsStillCompile(t *testing.T) {
 	current := exportedNames(t, moduleRoot)
-	internal := internalParts(t, current.lines)
-	current.lines = slices.DeleteFunc(current.lines, func(line string) bool { return internal[packageOf(line)] })
+	roots := stableRoots(t, current.lines)
+	current.lines = reachedLines(current.lines, roots, changeableParts)
+	if n := len(current.lines); n > stableLinesMax {
+		t.Errorf("%d names are stable, want at most %d. Keep the types of other packages out of "+
+			"stable ones, or add the field or method to changeableParts", n, stableLinesMax)
+	}
 	text, err := os.ReadFile(apiFile)
 	testutil.Require(t, err)
 	missing, added := compareAPI(slices.Collect(strings.Lines(string(text))), current)
@@ -53,9 +89,149 @@ func TestImportingProgramsStillCompile(t *testing.T) {
 		lines := slices.Sorted(slices.Values(slices.Concat(current.lines, shown)))
 		testutil.WriteFile(t, apiFile, strings.Join(slices.Compact(lines), ""))
 	case len(missing) > len(shown) || len(added) > 0:
-		t.Errorf("the exported names have changed. If that is intended, run make update\n"+
+		t.Errorf("the stable names have changed. If that is intended, run make update\n"+
 			"removed:\n%sadded:\n%s", strings.Join(missing, ""), strings.Join(added, ""))
 	}
+}
+
+// stableRoots returns the qualified names that stableNames lists.
+func stableRoots(t *testing.T, lines []string) (roots []string) {
+	t.Helper()
+	for _, line := range lines {
+		if names, listed := stableNames[packageOf(line)]; listed && names == nil {
+			roots = append(roots, declarationOf(line))
+		}
+	}
+	for folder, names := range stableNames {
+		for _, name := range names {
+			root := folder + "." + name
+			if !slices.ContainsFunc(lines, func(line string) bool { return nameOf(line) == root }) {
+				t.Errorf("%s is stable, but does not exist", root)
+			}
+			roots = append(roots, root)
+		}
+	}
+	return roots
+}
+
+// reachedLines returns the sorted lines of the roots and of all types that they use, directly or
+// not. A type includes its fields, methods and constants, except for those in omitted.
+func reachedLines(lines, roots, omitted []string) (reached []string) {
+	linesOf := make(map[string][]string)
+	for _, line := range lines {
+		if slices.Contains(omitted, nameOf(line)) {
+			continue
+		}
+		owners := []string{declarationOf(line)}
+		// A constant is also part of its type, unless that is of another package, as time.Duration.
+		if words := strings.Fields(line); words[0] == "const" && strings.HasPrefix(words[2], packageOf(line)+".") {
+			owners = append(owners, words[2])
+		}
+		for _, owner := range owners {
+			linesOf[owner] = append(linesOf[owner], line)
+		}
+	}
+	for queue := slices.Clone(roots); len(queue) > 0; queue = queue[1:] {
+		for _, line := range linesOf[queue[0]] {
+			reached = append(reached, line)
+			queue = append(queue, typeName.FindAllString(line, -1)...)
+		}
+		delete(linesOf, queue[0])
+	}
+	slices.Sort(reached)
+	return slices.Compact(reached)
+}
+
+func TestStableNamesIncludeTheTypesThatTheyUse(t *testing.T) {
+	part := typeCheck(t, "a/part", `package part
+type Member struct { Status Status; Next *Member; Queue *Queue }
+func (Member) Tags() map[string][]Tag { return nil }
+type Tag = Text
+type Text string
+type Status int
+const Alive Status = 1
+type Queue struct { Len []int }
+const Max = 5
+func New() Member { return Member{} }`, nil)
+	p := typeCheck(t, "p", `package p; import "a/part"; func Start(func(part.Member)) {}; const Up = part.Alive`, part)
+	got := reachedLines(newAPI(part, p).lines, []string{"p.Start"}, []string{"a/part.Member.Queue"})
+	testutil.WantList(t, "the stable lines", got,
+		"comparable a/part.Member\n", "const a/part.Alive a/part.Status = 1\n",
+		"field a/part.Member.Next *a/part.Member\n", "field a/part.Member.Status a/part.Status\n",
+		"func p.Start(func(a/part.Member))\n", "method a/part.Member.Tags() map[string][]a/part.Tag\n",
+		"type a/part.Member struct\n", "type a/part.Status int\n", "type a/part.Tag = a/part.Text\n",
+		"type a/part.Text string\n")
+}
+
+// Go's tools take every importable name for stable, so only a comment can say otherwise.
+func TestPackageCommentsSayWhatIsNotStable(t *testing.T) {
+	const notStable = "API is not stable"
+	paths := importablePackages(t, moduleRoot)
+	paths = slices.DeleteFunc(paths, regexp.MustCompile(`^serf/agent/(check|config|discover|handler|render|run|telemetry|values)$`).MatchString)
+	for _, path := range paths {
+		folder := strings.TrimPrefix(path, "serf/")
+		if !slices.ContainsFunc(sourceFiles(t, folder), ast.FileExports) {
+			continue
+		}
+		comment := packageComment(t, folder)
+		names, listed := stableNames[folder]
+		switch isStable, denies := listed && names == nil, strings.Contains(comment, notStable); {
+		case isStable && denies:
+			t.Errorf("package %s is stable, but its comment says %q", folder, notStable)
+		case !isStable && !denies:
+			t.Errorf("the comment of package %s must say that its %s", folder, notStable)
+		}
+		for _, name := range names {
+			if !strings.Contains(comment, "["+name+"]") {
+				t.Errorf("the comment of package %s does not link to the stable name %s", folder, name)
+			}
+		}
+	}
+}
+
+func TestLibraryPageNamesTheStablePackages(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(moduleRoot, "docs/library.md"))
+	testutil.Require(t, err)
+	_, section, _ := strings.Cut(string(page), "## What is stable\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for folder := range stableNames {
+		if !strings.Contains(section, "`"+folder+"`") {
+			t.Errorf("the section about what is stable does not name package %s", folder)
+		}
+	}
+}
+
+func TestChangeablePartsSaySo(t *testing.T) {
+	for _, name := range changeableParts {
+		folder, part, _ := strings.Cut(name, ".")
+		if comment := partComments(t, folder)[part]; !strings.Contains(strings.Join(strings.Fields(comment), " "), "may change") {
+			t.Errorf("the comment of %s must say that it may change, but is %q", name, comment)
+		}
+	}
+}
+
+// partComments returns the comments of the fields and methods in a folder, by "Type.Name".
+func partComments(t *testing.T, folder string) map[string]string {
+	comments := make(map[string]string)
+	for _, f := range sourceFiles(t, folder) {
+		owner := ""
+		for n := range ast.Preorder(f) {
+			switch n := n.(type) {
+			case *ast.TypeSpec:
+				owner = n.Name.Name
+			case *ast.Field:
+				for _, name := range n.Names {
+					comments[owner+"."+name.Name] += n.Doc.Text()
+				}
+			case *ast.FuncDecl:
+				if n.Recv != nil {
+					receiver := strings.TrimPrefix(types.ExprString(n.Recv.List[0].Type), "*")
+					comments[receiver+"."+n.Name.Name] = n.Doc.Text()
+				}
+			}
+		}
+	}
+	return comments
 }
 
 // manualPages returns the texts of the README and of the pages in docs.
@@ -86,7 +262,7 @@ func shownIn(pages, lines []string) []string {
 		codes = append(codes, strings.Join(pageCode.FindAllString(page, -1), "\n"))
 	}
 	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
-		full, _, _ := strings.Cut(strings.Fields(line)[1], "(")
+		full := nameOf(line)
 		name := regexp.MustCompile(`\b` + full[strings.LastIndexByte(full, '.')+1:] + `\b`)
 		inPackage := regexp.MustCompile(`\b` + filepath.Base(packageOf(line)) + `\.[A-Z]`)
 		return !slices.ContainsFunc(codes, func(code string) bool {
@@ -112,31 +288,19 @@ func TestOnlyNamesInTheManualArePermanent(t *testing.T) {
 	testutil.WantEqual(t, "the permanent names", shownIn(pages, slices.Concat(shown, others)), shown)
 }
 
-// packageOf returns the folder of the package that a line belongs to.
-func packageOf(line string) string {
+// nameOf returns the qualified name that a line is about, such as "agent/rpc.Client.Join".
+func nameOf(line string) string {
 	name, _, _ := strings.Cut(strings.TrimPrefix(strings.Fields(line)[1], "*"), "(")
-	slash := strings.LastIndexByte(name, '/') + 1
-	last, _, _ := strings.Cut(name[slash:], ".")
-	return name[:slash] + last
+	return name
 }
 
-// internalParts returns the packages that programs should not import, according to their comments.
-// Outside the simulator, each package comment must state whether programs should import it.
-func internalParts(t *testing.T, lines []string) map[string]bool {
-	t.Helper()
-	internal := make(map[string]bool)
-	for _, line := range lines {
-		folder := packageOf(line)
-		if _, known := internal[folder]; known || folder == "sim" || strings.HasPrefix(folder, "sim/") {
-			continue
-		}
-		comment := packageComment(t, folder)
-		internal[folder] = strings.Contains(comment, internalPart)
-		if !internal[folder] && !strings.Contains(comment, "Programs that embed a member") {
-			t.Errorf("the comment of package %s does not state whether programs should import it", folder)
-		}
-	}
-	return internal
+// declarationOf is like nameOf, but returns the type of a field or method.
+func declarationOf(line string) string { return typeName.FindString(nameOf(line)) }
+
+// packageOf returns the folder of the package that a line belongs to.
+func packageOf(line string) string {
+	folder, _, _ := strings.Cut(nameOf(line), ".")
+	return folder
 }
 
 func packageComment(t *testing.T, folder string) string {
@@ -267,9 +431,17 @@ func newAPI(public ...*types.Package) api {
 	return a
 }
 
-// publicPackages returns the sorted paths of the packages in dir that other programs can import,
-// without testTools.
+// publicPackages returns importablePackages without testTools and the parts of commands.
 func publicPackages(t *testing.T, dir string) []string {
+	t.Helper()
+	return slices.DeleteFunc(importablePackages(t, dir), func(path string) bool {
+		return strings.HasPrefix(path, "serf/cmd/") || testTools.MatchString(path)
+	})
+}
+
+// importablePackages returns the sorted paths of the packages in dir that other programs can
+// import.
+func importablePackages(t *testing.T, dir string) []string {
 	t.Helper()
 	list := exec.Command("go", "list", "-f", `{{if ne .Name "main"}}{{.ImportPath}}{{end}}`, "./...")
 	list.Dir = dir
@@ -278,7 +450,7 @@ func publicPackages(t *testing.T, dir string) []string {
 		t.Fatalf("go list: %v", err)
 	}
 	return slices.DeleteFunc(strings.Fields(string(out)), func(path string) bool {
-		return strings.HasPrefix(path, "serf/cmd/") || strings.Contains(path, "/internal/") || testTools.MatchString(path)
+		return strings.Contains(path+"/", "/internal/")
 	})
 }
 

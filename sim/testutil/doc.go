@@ -1,4 +1,4 @@
-// Package testutil has helpers for the tests of several packages.
+// Package testutil has helpers for the tests of several packages. Its API is not stable.
 //
 // Codec tests start with CodecTest, fuzz targets with CheckMemory.
 package testutil

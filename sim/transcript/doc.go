@@ -1,6 +1,6 @@
 // Package transcript tests swim nodes with short scripts on virtual time. The scripts in testdata
 // contain commands and every effect that they must have. After a change of behaviour, make update
-// rewrites the effects.
+// rewrites the effects. Its API is not stable.
 //
 // Start with Run.
 //

@@ -1,6 +1,7 @@
 // Package msgpack encodes and decodes MessagePack exactly as HashiCorp Serf does.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
+// This package is an internal part of the agent. Its API is not stable, except for the types that
+// package agent or swim uses in its own API. Programs that embed a member import package agent.
 //
 // Start with AppendMap, AppendUint and the string functions for writing, and with Fields for
 // reading.

@@ -1,6 +1,7 @@
 // Package paged implements a copy-on-write table.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
+// This package is an internal part of the agent. Its API is not stable. Programs that embed a
+// member import package agent.
 //
 // Start with Table. At reads a value and Edit writes one. Share copies a table without copying its
 // values. Unify lets tables with equal contents share memory, with the help of a Pool.

@@ -1,7 +1,9 @@
 // Package envelope encodes messages into packets and streams: compound messages, compression,
 // checksums, encryption and labels.
 //
-// Programs that embed a member can use this package together with package agent.
+// Programs that embed a member can use this package together with package agent. Its API is not
+// stable, except for [Config], [LabelMode], [NewKeyring], [NewSealer], [NewOpener], [NewScanner],
+// [NewNonceCounter], [NonceSeedBytes], [Sealer] and the types that they use.
 //
 // Send packets with Sealer.SealPacket, and receive them with Opener.OpenPacket. Send streams with
 // Sealer.SealStream, and receive them with a Scanner.

@@ -1,7 +1,8 @@
 // Package memnet implements transport.Transport in memory, with configurable latency, loss and
 // partitions, for tests.
 //
-// Programs that embed a member can use this package together with package agent.
+// Programs that embed a member can use this package together with package agent, but its API is not
+// stable.
 //
 // Start with New, and call Network.Listen for each member.
 //

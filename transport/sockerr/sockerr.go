@@ -1,6 +1,6 @@
 // Package sockerr classifies the errors of sockets on all systems.
 //
-// Programs that embed a member do not need this package.
+// Programs that embed a member do not need this package, and its API is not stable.
 //
 // On Windows, constants such as syscall.ECONNREFUSED compile, but sockets return other numbers.
 // Portable code therefore calls these functions. They recognise the constants on Windows too,

@@ -1,6 +1,6 @@
 // Package process is the harness for tests with real agents. It builds and starts them, records
 // their logs, connects them by networks with faults, and makes sure that they do not outlive the
-// test. It imports nothing of the product.
+// test. It imports nothing of the product. Its API is not stable.
 //
 // A suite is a package below sim/real whose test files have the build tag real:
 //

@@ -1,5 +1,6 @@
 // Package membertest has what the tests of package membership and of its parts have in common: a
-// start time, addresses, a network that sends nothing, and the format of the recorded vectors.
+// start time, addresses, a network that sends nothing, and the format of the recorded vectors. Its
+// API is not stable.
 package membertest
 
 import (

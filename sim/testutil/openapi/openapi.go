@@ -1,5 +1,5 @@
 // Package openapi checks HTTP responses against their description. It is not part of testutil,
-// because its library needs 8 ms at each start of a test program.
+// because its library needs 8 ms at each start of a test program. Its API is not stable.
 package openapi
 
 import (
