@@ -1,6 +1,7 @@
 // Package typo chooses the word for a "did you mean" hint.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
+// This package is an internal part of the agent. Its API is not stable. Programs that embed a
+// member import package agent.
 package typo
 
 import "strings"
