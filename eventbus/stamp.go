@@ -78,6 +78,9 @@ func (u *UserEvents) isFinished(key EventKey, m *UserMessage) bool {
 //
 // Neither is enough alone. Ages are too low after a virtual machine was paused, and stamps come
 // from clocks that may never have been set.
+//
+// Two matching faults can still drop the newest event on one host: its virtual machine was paused,
+// and the clock of the sender is behind by the length of that pause, within stampTolerance.
 func (a *ages) isOlder(x, y origin) bool {
 	least, most := a.gap(x.sent, y.sent), -a.gap(y.sent, x.sent)
 	byStamps := stampTime(y.stamp) - stampTime(x.stamp)

@@ -13,6 +13,9 @@ import (
 
 // pipeBytesMax limits the pipe for the input of a script. It is the largest pipe that Linux allows
 // to unprivileged users.
+//
+// If the agent exits before a script has read a large input, the script receives only what fits
+// into the pipe: this much on Linux and Windows, and at least 16 KiB elsewhere.
 const pipeBytesMax = 1 << 20
 
 // pipes holds the pipes of a run.

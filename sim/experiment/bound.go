@@ -25,6 +25,8 @@ const departureRounds = 16
 // promisedAgreement returns the time within which n members agree after any faults, according to
 // docs/reference/limits.md: a probe in bad local health, the longest suspicion, two reconnects and
 // a repair.
+//
+// With the profile lan and up to 10 members, that is 115 s.
 func promisedAgreement(profile string, n int) time.Duration {
 	c, _ := membership.DefaultConfig(profile)
 	return longestDetection(&c, n) + 2*c.ReconnectInterval + promisedRepair(profile)

@@ -5,6 +5,16 @@ import "serf/sim/experiment/internal/report"
 // This file decides which means get a confidence interval. The formula needs independent samples,
 // and enough of them to include the rare and long delays. The limits below were found by counting
 // how many intervals contain the mean of all runs, as the tests of this file do.
+//
+// Correlated samples would also make an interval too narrow. For example, many members report the
+// same false failure. The following figures therefore have no interval in a single run, and need a
+// sweep of 2 seeds: reports of false failures, unless there were none; with faults, the time until
+// all members have reported a crash; and with HashiCorp's rules, that of gossipFigure. For the
+// figures that need more seeds, see seedsForInterval. Updates are events, tag changes or queries,
+// totalled across all seeds.
+//
+// For the same reason, the study serf omits the interval for "periodic gossip only" if -runs
+// exceeds the number of members.
 
 // gossipFigure returns the mean of the times until half of the members have an update.
 func (p *Params) gossipFigure(times *report.Sample, name string) Figure {
@@ -19,6 +29,9 @@ func (p *Params) gossipFigure(times *report.Sample, name string) Figure {
 
 // agreementFigure removes the interval from the mean of a few partitions if members have
 // HashiCorp's rules. A rare split then waits for a reconnect, which takes ten times longer.
+//
+// HashiCorp Serf itself varies as much: in ten runs on the simulator's network model, its library
+// took 6 to 101 s, or 48 ± 10 s on average, to form a cluster of 100 members with 20 % loss.
 func (p *Params) agreementFigure(f Figure) Figure {
 	if p.HashiCorp > 0 {
 		return report.WithoutInterval(f)

@@ -46,12 +46,25 @@ func (c *Command) commitEarly(now time.Time) {
 
 // forbidsUndo reports whether the servers keep the version after a failure. Only a stop undoes a
 // rollback, and only before its commit.
+//
+// A commit cannot be withdrawn, because any server may already have passed on the record. After a
+// cancel before the commit, the changed servers keep their version, and the rollback goes no
+// further.
 func (c *Command) forbidsUndo() bool {
 	return c.isCommittingEarly() || (c.rollback != nil && !c.isCancelled)
 }
 
 // mayPassOver reports whether the command goes on after a result other than OK. A rollback passes
 // over a server that cannot install, but not over one that the version has taken down.
+//
+// After the commit, it also passes over a server that the command has lost. During the install, the
+// outcome may become Unknown, for example because the server has not replied for contactTimeout or
+// its agent has restarted. After the server was ok, the command's agent may list it as failed. A
+// lost server no longer counts as ok.
+//
+// A rollback that has passed over a server exits with ExitIncomplete if at least one server still
+// counts as ok and at least one has confirmed the record. Otherwise, if scripts have run, the
+// status is 2, even after the commit.
 func (c *Command) mayPassOver(r Result) bool {
 	if c.rollback == nil {
 		return false
@@ -69,7 +82,8 @@ func (c *Command) mayPassOver(r Result) bool {
 	return false
 }
 
-// noteProgress is called in each step of the rollout.
+// noteProgress is called in each step of the rollout. The time of waitsInVain does not run while
+// any remaining server is down.
 func (c *Command) noteProgress(now time.Time) {
 	isOut := func(e *entry) bool { return c.targets[e.server].isDown }
 	if c.rollback != nil && slices.ContainsFunc(c.rollout.entries, isOut) {

@@ -130,6 +130,9 @@ type Result struct {
 	Cause FullCause `codec:"-"`
 	// WasDown reports that the server did not serve before the install, or not with the wanted
 	// version.
+	//
+	// It was down if it was held or failing its check at the moment it was allowed to drain,
+	// however briefly.
 	WasDown bool
 	// Revert is the outcome of the revert after a failed install. It is empty without a revert.
 	Revert Outcome

@@ -67,6 +67,10 @@ type confirmation struct {
 
 // SetBalancers passes the sorted members that have the tag lists_NAME. The local one may be among
 // them.
+//
+// A restarted agent does not know the members that failed or left before the restart. The command
+// therefore tells each server about any such load balancers that its own agent or another server
+// still lists.
 func (s *Server) SetBalancers(names []string) { s.balancers = names }
 
 // needsBalancers reports whether the job must not run its next script on a listed server. The way
@@ -102,6 +106,10 @@ func (s State) wantsRollback() bool {
 
 // checkBalancers begins the wait before the turn, if the job needs it. The server has no mark
 // meanwhile, so that it keeps no other server waiting.
+//
+// A catch-up asks only the load balancers in the server's own member list, because there is no
+// command to tell it about others. If one does not confirm, the catch-up is retried as if it had
+// failed.
 func (s *Server) checkBalancers(now time.Time) {
 	if j := s.job; !j.balancers.isReady && s.needsBalancers() {
 		j.balancers.round, j.isMarked = newRound(now, s.balancers), false

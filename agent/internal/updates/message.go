@@ -40,6 +40,9 @@ type batch struct {
 
 // lostAgeOffset is added to the lostAge of a greeting, which is sent in place of last. There,
 // 0 and 1 mean false and true.
+//
+// A member that is new to the sender does not receive older updates. This is harmless if the member
+// has just started, but it may have been running on the other side of a partition.
 const lostAgeOffset = 2
 
 func (b *batch) append(dst []byte) []byte {

@@ -36,6 +36,10 @@ type ApplicationState struct {
 
 // The state of an application is an additional field of the user state. It comes first, so that a
 // receiver can remove it without copying it. HashiCorp Serf ignores unknown fields.
+//
+// A member replies with its own state only if the request includes this field. An empty State
+// requests the state of the peer without sending any. Except in joins, a reply omits a large state
+// if its hash equals the Sum or Merged of the request, because the requester already has it.
 const (
 	stateHeadWith    = "\x02\x87\xa3App" // type, map of 7, name of the first field
 	stateHeadWithout = "\x02\x86"

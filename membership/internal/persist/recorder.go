@@ -141,6 +141,9 @@ func (w *Recorder) recordLTime(kind snapshot.RecordKind, ltime uint64, last *uin
 // RecordQuery writes the time of a query before it is delivered.
 //
 // A restarted agent would otherwise run a query again that is still being gossiped.
+//
+// If the query has selected this member by name, its time can be ahead of other senders' clocks.
+// The next run can then miss their queries for a few seconds.
 func (w *Recorder) RecordQuery(ltime uint64) {
 	w.recordLTime(snapshot.RecordQueryClock, ltime, &w.query)
 }
@@ -148,6 +151,8 @@ func (w *Recorder) RecordQuery(ltime uint64) {
 // SetBack writes that the clock of the given kind was set back.
 //
 // The snapshot keeps the highest time otherwise, so the next run would restore the wrong clock.
+//
+// After a restart, the member may then run some events twice if it fetches missed events.
 func (w *Recorder) SetBack(kind snapshot.RecordKind) {
 	w.Record(snapshot.Record{Kind: kind, SetBack: true})
 	switch kind {

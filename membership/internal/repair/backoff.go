@@ -55,6 +55,9 @@ func (b *backoff) onDigest(equal bool) {
 //
 // Suppose that twelve of sixteen members refuse streams. With one backoff for all, the failed
 // fetches from them would delay those from the other four by minutes.
+//
+// If most members refuse streams, member lists can still take over 15 s to agree after an outage,
+// and an event that only such members have waits for one of their push/pulls.
 type failingPeers []failingPeer
 
 type failingPeer struct {

@@ -32,6 +32,10 @@ type pendingPrune struct {
 
 // donePrune is a completed prune. Members that missed it, for example during a partition, still
 // list the member in their push/pulls.
+//
+// An agent that starts during a prune may receive the prune first, and then learn of the member
+// from a peer that was cut off. It may keep listing the member as left until the prune is rerun,
+// although this does not block a key rotation.
 type donePrune struct {
 	ltime    uint64 // of the leave intent with which the member was removed, or of a later one
 	repeatAt int64  // the prune is not repeated before this time

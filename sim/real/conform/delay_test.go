@@ -16,6 +16,21 @@ import (
 //
 // If the waits for a processor add up to stallMin within one sampleInterval, that is a stall. While
 // stalls occur, fewer checks run concurrently.
+//
+// If a check fails after a stall, that attempt does not count. The check prints "repeating", waits
+// for the load from other checks to drop, and tries again. Some checks can also fail by chance, or
+// because of a delay too short to count as a stall. These are reported as failed only after three
+// failed attempts without a stall.
+//
+// If three attempts fail with a stall, the suite cannot tell a slow machine from a faulty program.
+// The check is then undecided, and names no rule. The results table does not count it, and the
+// JUnit report records an error rather than a failure. If a check is listed as an accepted
+// difference, its failure counts as known even after a stall.
+//
+// The wait time of an agent comes from /proc/PID/task/TID/schedstat. If the kernel does not provide
+// that file, only the peers' delays count as stalls. The same applies if the binary is a script
+// that starts the agent through a daemon, as "docker run" does, because only the script and its
+// descendants are measured.
 
 const (
 	// sampleInterval is the time over which delays are added up.

@@ -66,6 +66,10 @@ func (p *Ports) noteDeparture() { p.pending = true }
 //
 // Firewall rules change while members run. Each unproven port is therefore tested again, and one
 // further port in turn.
+//
+// It takes several push/pull periods to discover a firewall that starts to reject connections.
+// Until then, a refusal counts as a sign of a crash, so a member that pauses briefly may be
+// reported as failed.
 func (p *Ports) Renew(witnessed []uint32) {
 	p.turn++
 	for i, member := range witnessed {

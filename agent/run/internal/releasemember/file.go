@@ -20,7 +20,8 @@ import (
 	"serf/agent/run/internal/wire"
 )
 
-// releaseFileFormat is the number of the format that this version reads and writes.
+// releaseFileFormat is the number of the format that this version reads and writes. A file in a
+// later format is treated as missing.
 const releaseFileFormat = 1
 
 // storedReleases is the content of release_file.
@@ -30,7 +31,8 @@ type storedReleases struct {
 	Services map[string]storedService `json:"services"`
 }
 
-// storedService is a release.State.
+// storedService is a release.State, which describes the fields. Version, Stamp and Digest are those
+// of the installed release. Record and Signer are the wanted release and its signatures.
 type storedService struct {
 	Version    string         `json:"version,omitempty"`
 	Stamp      int64          `json:"stamp,omitempty"`

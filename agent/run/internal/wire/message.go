@@ -7,7 +7,9 @@
 //  1. Prepare. The member replies with a refusal or a challenge, and stores nothing.
 //  2. Sign. An SSH key signs the manifest of the run, which contains a temporary key.
 //  3. Start. The temporary key signs the manifest, the member's name and a new challenge.
-//  4. Wait. The command polls the state and the output.
+//  4. Wait. The command polls the state and the output. With -wait-healthy, it also requests the
+//     check results of a member that was ok: whenever the member list shows one of that member's
+//     services as down, and at the end of the run.
 //
 // A signed handler runs only as the manifest says, because the SSH signature covers all of it. It
 // runs only on members that the command has chosen, because the temporary key stays in its memory.

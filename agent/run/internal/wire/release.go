@@ -112,6 +112,9 @@ func (p *Preflight) Add(text string, isCertain bool) {
 }
 
 // CommitMessage returns the bytes that the temporary key signs to make a release the wanted one.
+//
+// The manifest, the version, the SSH signature and this signature form the record, which any server
+// can verify and pass on.
 func CommitMessage(run Digest) []byte {
 	return appendFields(nil, "serf release commit 1", string(run[:]))
 }
