@@ -40,11 +40,7 @@ func CheckLinks(t testing.TB, page string) {
 // readProse returns a Markdown page without its blocks of code.
 func readProse(t testing.TB, page string) string {
 	t.Helper()
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return codeBlock.ReplaceAllString(string(text), "")
+	return codeBlock.ReplaceAllString(ReadManual(t, page), "")
 }
 
 // anchors returns the names under which links reach the headings of a page.

@@ -67,7 +67,7 @@ func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
 // health path. The rule for sudo does not keep any variable.
 func TestShopBehindARedirectRejectsABrokenVersion(t *testing.T) {
 	t.Parallel()
-	const guide = "../../../docs/applications.md"
+	const guide = "../../../docs/examples/django.txt"
 	write := func(path, text string) string { return "cat >" + path + " <<'END'\n" + text + "END\n" }
 	shop := t.TempDir() + "/shop.tar"
 	testutil.Require(t, exec.Command("tar", "-cf", shop, "-C", "../../../sim/real/recipes/testdata", "shop").Run())

@@ -137,7 +137,8 @@ func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 			if e.config != "" {
 				testutil.WriteFile(t, h.dir+"/etc/serf/example.json", h.relocate(e.config))
 			}
-			hasEarlierSteps := e.page == "docs/deploy.md" || e.page == "docs/applications.md" || e.page == "docs/tutorial.md"
+			hasEarlierSteps := e.page == "docs/deploy.md" || e.page == "docs/tutorial.md" ||
+				e.page == "docs/examples/migrations.txt" || e.page == "docs/examples/second-application.txt"
 			isSigned := strings.Contains(e.config, `"release:`) || strings.Contains(e.config, `"run:`)
 			if hasEarlierSteps && isSigned {
 				testutil.WriteFile(t, h.dir+"/etc/serf/base.json", h.relocate(releaseBase))

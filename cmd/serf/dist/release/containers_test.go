@@ -114,7 +114,7 @@ func checkRotation(t *testing.T, pods []pod, tool string, healthy func(pod) bool
 		testutil.Eventually(t, "both are members", func() bool { return strings.Count(p.exec(t, "serf", "members"), "alive") == 2 })
 		awaitHealth(p, true)
 	}
-	step := regexp.MustCompile(`(?m)^` + tool + ` .* (serf keys .*) <new.key &&$`).FindStringSubmatch(readExample(t, root+"/docs/containers.md"))
+	step := regexp.MustCompile(`(?m)^` + tool + ` .* (serf keys .*) <new.key &&$`).FindStringSubmatch(readExample(t, examples+"/container-keys.txt"))
 	if step == nil {
 		t.Fatalf("the manual has no rotation with %s", tool)
 	}
@@ -288,8 +288,7 @@ func TestDockerfileOfManualRunsHandlers(t *testing.T) {
 	run(t, exec.Command("sh", "-ec", `rm -r "$0"/*; mkdir -p "$0/usr/bin"
 		cp --parents -L /bin/sh /usr/bin/install $(ldd /bin/sh /usr/bin/install | grep -o '/[^ ]*\.so[^ ]*' | sort -u) "$0"`, c.root))
 	c.config = imageConfig{}
-	_, rest, _ := strings.Cut(readExample(t, root+"/docs/containers.md"), "\nFROM debian:stable-slim\n")
-	dockerfile, _, _ := strings.Cut(rest, "```")
+	_, dockerfile, _ := strings.Cut(readExample(t, examples+"/Dockerfile"), "\nFROM debian:stable-slim\n")
 	for line := range strings.Lines(dockerfile) {
 		var err error
 		switch instruction, value, _ := strings.Cut(strings.TrimSpace(line), " "); instruction {
