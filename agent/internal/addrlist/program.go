@@ -25,6 +25,8 @@ const (
 	outputWait = time.Second
 	// quotedBytesMax is the maximum length of an error message of a program that an error quotes.
 	quotedBytesMax = 200
+	// tailBytesMax is how much of the end of a program's standard error is kept.
+	tailBytesMax = 64 << 10
 )
 
 // ErrEmptyOutput reports that a program succeeded without printing an address. That is a valid
@@ -125,7 +127,8 @@ func parseOutput(text string) ([]Entry, error) {
 	return entries, nil
 }
 
-// output keeps the first bytesMax bytes that a program prints, or the last ones if full is nil.
+// output keeps the first bytesMax bytes that a program prints, or the last tailBytesMax if full is
+// nil.
 type output struct {
 	text []byte
 	full func() // called when there are more
@@ -133,9 +136,9 @@ type output struct {
 
 func (o *output) Write(b []byte) (int, error) {
 	o.text = append(o.text, b...)
-	if extra := len(o.text) - bytesMax; extra > 0 && o.full == nil {
+	if extra := len(o.text) - tailBytesMax; extra > 0 && o.full == nil {
 		o.text = append(o.text[:0], o.text[extra:]...)
-	} else if extra > 0 {
+	} else if len(o.text) > bytesMax {
 		o.text = o.text[:bytesMax]
 		o.full()
 	}
