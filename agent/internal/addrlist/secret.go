@@ -81,17 +81,18 @@ func findSecret(text string) (name, value int) {
 // names yields where each name of a setting or flag in text begins and ends.
 func names(text string) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) {
-		start := 0
+		beginsFlag := func(at int) bool { return strings.HasPrefix(strings.TrimLeft(text[at:], quotes), "-") }
+		start, isFlag := 0, beginsFlag(0)
 		for end, c := range withEqualSigns(text) {
 			if !strings.ContainsRune("="+spaces, c) {
 				continue
 			}
-			takesValue := c == '=' || strings.HasPrefix(strings.Trim(text[start:end], quotes), "-")
+			takesValue := c == '=' || isFlag
 			if takesValue && !yield(start, end) {
 				return
 			}
 			if text[end] != ':' { // the name may continue, as in "--Vault:Token X"
-				start = end + 1
+				start, isFlag = end+1, beginsFlag(end+1)
 			}
 		}
 	}

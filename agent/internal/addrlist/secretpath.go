@@ -74,10 +74,17 @@ func hasNoSecret(arguments string) bool {
 	return true
 }
 
+// nameBytesMax is the length above which the name of a setting or flag counts as a secret.
+const nameBytesMax = 1024
+
 // namesSecret reports whether a setting or flag in arguments is named as a secret, and not as its
 // path. Such a name may itself look like a path, as in "https://host/api/token=X".
 func namesSecret(arguments string) bool {
 	for start, end := range names(arguments) {
+		// A name that continues after a colon is yielded again, so a long one takes quadratic time.
+		if end-start > nameBytesMax {
+			return true
+		}
 		name := strings.Trim(arguments[start:end], quotes)
 		if strings.HasSuffix(arguments[:start], "=") {
 			// In the query of a URL, the name follows the value of the previous setting.

@@ -111,3 +111,15 @@ func TestPathThatResemblesAFlagOfWindowsIsKept(t *testing.T) {
 		testutil.Want(t, addr, RedactExceptPaths(addr), addr)
 	}
 }
+
+// With a quadratic cost, each of these commands would take longer than the timeout of the tests.
+func TestHugeNameCountsAsASecret(t *testing.T) {
+	const start = "exec:x --token-file "
+	flags := strings.Repeat("'-a:b", 400_000)
+	for _, name := range []string{flags, strings.Repeat("'", 4<<20) + flags} {
+		testutil.Want(t, "command", RedactExceptPaths(start+"/x "+name), start+"...")
+		if command := "exec:x " + name; Redact(command) != command {
+			t.Errorf("%.20q…: a command without a secret has changed", command)
+		}
+	}
+}
