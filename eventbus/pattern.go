@@ -14,10 +14,19 @@ import (
 // their characters.
 const wideMax = 8
 
+// The cost of a pattern is known only after parsing, so these limits bound the parser's own work.
+const (
+	// parsedBytesMax is the maximum length of a pattern. The parser needs up to 250 bytes for each.
+	parsedBytesMax = 64 << 10
+	// unclosedMax is the maximum number of "[:" without a later ":]". For each, the parser searches
+	// the rest of the pattern for the end of a class such as [:alpha:].
+	unclosedMax = 256
+)
+
 // CompilePattern compiles a regular expression in RE2 syntax that another host has sent. Short
 // patterns can use much memory: a{1000} has a thousand instructions. CompilePattern therefore
-// returns an error, before it compiles the pattern, if the cost exceeds costMax or if there are too
-// many Unicode classes.
+// returns an error, before it compiles the pattern, if the cost exceeds costMax or if parsing would
+// be too costly.
 //
 // The cost is the number of instructions and of runes in character classes. A cost of 16384 uses
 // about 4 MB.
@@ -27,8 +36,8 @@ func CompilePattern(pattern string, costMax int) (re *regexp.Regexp, cost int, e
 }
 
 func compilePattern(pattern string, costMax int) (re *regexp.Regexp, instructions, runes int, err error) {
-	if n := countWide(pattern); n > wideMax {
-		return nil, 1, 0, fmt.Errorf("too costly (%d > %d classes of characters beyond ASCII)", n, wideMax)
+	if err := checkParsingCost(pattern); err != nil {
+		return nil, 1, 0, err
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
@@ -41,6 +50,20 @@ func compilePattern(pattern string, costMax int) (re *regexp.Regexp, instruction
 	}
 	re, err = regexp.Compile(pattern)
 	return re, int(estimate), runes, err
+}
+
+// checkParsingCost returns an error if the parser would need too much time or memory.
+func checkParsingCost(pattern string) error {
+	if len(pattern) > parsedBytesMax {
+		return fmt.Errorf("too costly (%d > %d bytes)", len(pattern), parsedBytesMax)
+	}
+	if n := countWide(pattern); n > wideMax {
+		return fmt.Errorf("too costly (%d > %d classes of characters beyond ASCII)", n, wideMax)
+	}
+	if n := strings.Count(pattern[strings.LastIndex(pattern, ":]")+1:], "[:"); n > unclosedMax {
+		return fmt.Errorf(`too costly (%d > %d times "[:" without ":]")`, n, unclosedMax)
+	}
+	return nil
 }
 
 // countWide returns the number of wide character classes; see wideMax. It does not parse the

@@ -29,6 +29,33 @@ func TestExpensivePatternsAreRejectedBeforeTheyUseMemory(t *testing.T) {
 	}
 }
 
+func TestLongPatternsAreRejectedBeforeTheyAreParsed(t *testing.T) {
+	for pattern, want := range map[string]string{
+		strings.Repeat(".*", 1<<19):                        "(1048576 > 65536 bytes)",
+		strings.Repeat("[:", 1<<19):                        "(1048576 > 65536 bytes)",
+		strings.Repeat("[:", 1<<15):                        `(32768 > 256 times "[:"`,
+		"[[:alpha:]][" + strings.Repeat("[:x", 1000) + "]": `(1000 > 256 times "[:"`,
+	} {
+		testutil.CheckMemoryLimit(t, len(pattern), 64<<10, func() {
+			if _, _, err := CompilePattern(pattern, 1<<15); err == nil || !strings.Contains(err.Error(), want) {
+				t.Fatalf("%.20q…: got error %.100v, want %s", pattern, err, want)
+			}
+		})
+	}
+}
+
+func TestPatternsWithinTheParsersLimitsAreAccepted(t *testing.T) {
+	for _, pattern := range []string{
+		"[" + strings.Repeat("a", parsedBytesMax-2) + "]",
+		strings.Repeat("[:.]x", unclosedMax),
+		strings.Repeat("[[:digit:]]x", 1000),
+	} {
+		if _, _, err := CompilePattern(pattern, 1<<15); err != nil {
+			t.Errorf("%.20q…: %.100v", pattern, err)
+		}
+	}
+}
+
 func TestUsefulPatternsAreAccepted(t *testing.T) {
 	for _, pattern := range []string{
 		"", "^web-[0-9]+$", `^[\p{L}\p{N}]{1,63}$`, "(?i)^(" + strings.Repeat("web-ä|", 7) + "db)$", strings.Repeat(`host-\d+|`, 140) + "x", "a{0,1000}",
