@@ -140,14 +140,16 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings, misnamed []s
 	if len(entries) == 0 {
 		return nil, nil
 	}
-	isOwn := func(path string) bool { return c.ownFiles().keyOf(path, "") != "" }
+	own := c.ownFiles()
+	isOwn := func(path string) bool { return own.keyOf(path, "") != "" }
 	read, _ := filesOf(dir)
 	read = slices.DeleteFunc(read, isOwn)
 	settings, _ := c.MarshalJSONFile()
 	for _, e := range entries {
 		name, path := e.Name(), filepath.Join(dir, e.Name())
 		isPath := func(p string) bool { return sameFile(p, path) }
-		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".example") || slices.Contains(read, path) || isOwn(path) ||
+		_, isRead := slices.BinarySearch(read, path)
+		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".example") || isRead || isOwn(path) ||
 			slices.ContainsFunc(paths, isPath) || bytes.Contains(settings, []byte("/"+name)) || bytes.Contains(settings, []byte(`"`+name)) {
 			continue
 		}

@@ -93,7 +93,7 @@ func readKeyring(path string) (*agent.Keyring, error) {
 	if err == nil {
 		return ring, nil
 	}
-	if text, readErr := file.ReadText(path, FileBytesMax); readErr == nil && isKey(strings.TrimSpace(string(text))) {
+	if text, readErr := file.ReadText(path, secretBytesMax); readErr == nil && isKey(strings.TrimSpace(string(text))) {
 		err = withHints(err, "this file contains a key, not a keyring: name it with 'encrypt_key_file' (-encrypt-file)")
 	}
 	return nil, err

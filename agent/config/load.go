@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,9 +12,13 @@ import (
 	"serf/agent/file"
 )
 
-// FileBytesMax is the maximum size of a configuration or keyring file. It is far more than any
-// sensible file needs, and keeps a wrong path from filling the memory.
+// FileBytesMax is the maximum size of a configuration file. It is far more than any sensible file
+// needs, and keeps a wrong path from filling the memory.
 const FileBytesMax = 8 << 20
+
+// dirFilesMax is the maximum number of configuration files in a directory. Each file can name one
+// that the agent writes, which must be compared with all the others.
+const dirFilesMax = 10_000
 
 // Load merges the files and directories at paths, in this order, and then overrides, such as those
 // of the environment and the command line, onto Default. In a directory, it reads the files whose
@@ -109,6 +114,9 @@ func filesOf(path string) ([]string, error) {
 	for _, e := range entries {
 		if file := filepath.Join(path, e.Name()); strings.HasSuffix(file, ".json") && !isDir(file) {
 			files = append(files, file)
+		}
+		if len(files) > dirFilesMax {
+			return nil, readError(path, fmt.Errorf("the directory has more than %d *.json files", dirFilesMax))
 		}
 	}
 	return files, nil

@@ -15,6 +15,7 @@ type Layer map[string]any
 func (c Config) Merge(layers ...Layer) Config {
 	c.Tags = maps.Clone(c.Tags)
 	followsProfile := c.LeaveTimeout == c.defaultLeaveTimeout()
+	c.clipLists()
 	for _, l := range layers {
 		for _, k := range keys {
 			if v, ok := l[k.name]; ok {
@@ -23,10 +24,21 @@ func (c Config) Merge(layers ...Layer) Config {
 			}
 		}
 	}
+	c.clipLists()
 	if followsProfile {
 		c.LeaveTimeout = c.defaultLeaveTimeout()
 	}
 	return c
+}
+
+// clipLists removes the spare capacity of all lists, so that appending to one cannot change a copy
+// of c.
+func (c *Config) clipLists() {
+	for _, k := range keys {
+		if list, ok := k.field(c).(*[]string); ok {
+			*list = slices.Clip(*list)
+		}
+	}
 }
 
 // defaultLeaveTimeout returns the default of leave_timeout. A leave takes several gossip intervals,
@@ -46,7 +58,7 @@ func (k key) merge(field, v any) {
 	}
 	switch field := field.(type) {
 	case *[]string:
-		*field = slices.Concat(*field, v.([]string)) // configurations must not share an array
+		*field = append(*field, v.([]string)...)
 	case *map[string]string:
 		if *field == nil {
 			*field = make(map[string]string)

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,14 +14,37 @@ import (
 // This file keeps the files that the agent writes apart from those that it reads. Otherwise the
 // first start would succeed, and the next one would fail.
 
-// ownFiles holds paths that the agent writes, by the name of their key.
-type ownFiles Layer
+// ownFiles are the files that the agent writes.
+type ownFiles []ownFile
+
+type ownFile struct {
+	key string // name of the key that makes the agent write it
+	place
+}
 
 func (c Config) ownFiles() ownFiles {
-	own := make(ownFiles)
+	paths := make(Layer)
 	for _, k := range keys {
 		if k.writes != nil {
-			own[k.name] = k.in(&c).String()
+			paths[k.name] = k.in(&c).String()
+		}
+	}
+	return ownFilesOf(paths)
+}
+
+// ownFilesOf returns the files that any of the layers makes the agent write.
+func ownFilesOf(layers ...Layer) (own ownFiles) {
+	seen := make(map[[2]string]bool)
+	for _, l := range layers {
+		for _, k := range keys {
+			path, _ := l[k.name].(string)
+			if k.writes == nil || path == "" || seen[[2]string{k.name, path}] {
+				continue
+			}
+			seen[[2]string{k.name, path}] = true
+			for _, suffix := range k.writes {
+				own = append(own, ownFile{k.name, placeOf(path + suffix)})
+			}
 		}
 	}
 	return own
@@ -29,55 +53,58 @@ func (c Config) ownFiles() ownFiles {
 // keyOf returns the key that makes the agent write the file at path, or "". It ignores the key
 // called except.
 func (o ownFiles) keyOf(path, except string) string {
-	for _, k := range keys {
-		own, _ := o[k.name].(string)
-		if own == "" || k.name == except {
-			continue
-		}
-		if slices.ContainsFunc(k.writes, func(suffix string) bool { return samePlace(own+suffix, path) }) {
-			return k.name
+	if len(o) == 0 {
+		return ""
+	}
+	place := placeOf(path)
+	for _, own := range o {
+		if own.key != except && own.is(place) {
+			return own.key
 		}
 	}
 	return ""
 }
 
-// samePlace reports whether two paths lead to one regular file, or will when it has been created.
-func samePlace(a, b string) bool {
-	if info, err := os.Stat(a); err == nil && !info.Mode().IsRegular() {
-		return false // such as /dev/null
+// place is where a path leads. The zero place is not the same as any other.
+type place struct {
+	file, dir fs.FileInfo // nil if it does not exist
+	name      string      // in dir
+}
+
+func placeOf(path string) place {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return place{} // such as /dev/null
 	}
-	a, errA := file.Target(a)
-	b, errB := file.Target(b)
-	dirA, nameA := filepath.Split(a)
-	dirB, nameB := filepath.Split(b)
-	if errA != nil || errB != nil {
-		return false
+	target, err := file.Target(path)
+	if err != nil {
+		return place{}
 	}
-	return sameFile(a, b) || (nameA == nameB && sameFile(dirA+".", dirB+"."))
+	info, _ := os.Stat(target)
+	dir, name := filepath.Split(target)
+	dirInfo, _ := os.Stat(dir + ".")
+	return place{info, dirInfo, name}
+}
+
+// is reports whether two places are one regular file, or will be when it has been created.
+func (p place) is(other place) bool {
+	return os.SameFile(p.file, other.file) || (p.name == other.name && os.SameFile(p.dir, other.dir))
 }
 
 // withoutOwnFiles returns inputs without the files of directories that the agent has written.
 // warnings names those of them that look like a configuration.
 func withoutOwnFiles(inputs []configFile, overrides []Layer) (rest []configFile, warnings []string) {
-	keyIn := func(layers []Layer, f configFile) string {
-		for _, l := range layers {
-			if name := ownFiles(l).keyOf(f.path, ""); name != "" {
-				return name
-			}
-		}
-		return ""
-	}
 	// Tags can have the names of keys, so a file that may be the tags file excludes no other.
-	all, trusted := slices.Concat(layersOf(inputs), overrides), slices.Clone(overrides)
+	all, trusted := ownFilesOf(slices.Concat(layersOf(inputs), overrides)...), slices.Clone(overrides)
 	for _, f := range inputs {
-		if keyIn(all, f) == "" {
+		if all.keyOf(f.path, "") == "" {
 			trusted = append(trusted, f.layer)
 		}
 	}
+	own := ownFilesOf(trusted...)
 	for _, f := range inputs {
 		_, hasRole := f.layer["role"] // the usual tag
 		isConfig := len(f.layer) > 1 || (len(f.layer) == 1 && !hasRole)
-		name := keyIn(trusted, f)
+		name := own.keyOf(f.path, "")
 		isOwn := f.inDir && name != ""
 		switch {
 		case !isOwn || (isConfig && name != "tags_file"):
@@ -93,8 +120,9 @@ func withoutOwnFiles(inputs []configFile, overrides []Layer) (rest []configFile,
 // checkOwnFiles returns an error if the agent would write to one of inputs, or to the file of
 // another key.
 func (c Config) checkOwnFiles(inputs []configFile) (err error) {
+	own := c.ownFiles()
 	check := func(path, key, what string) {
-		if name := c.ownFiles().keyOf(path, key); name != "" && err == nil {
+		if name := own.keyOf(path, key); name != "" && err == nil {
 			err = fmt.Errorf("%s would overwrite %q, which is %s; give '%s' a file of its own",
 				keyNamed(name).displayName(), path, what, name)
 		}

@@ -223,8 +223,10 @@ func (c Config) SecretWarnings(paths []string, flags Layer) []string {
 // unique returns texts without duplicates.
 func unique(texts []string) []string {
 	var out []string
+	seen := make(map[string]bool)
 	for _, text := range texts {
-		if !slices.Contains(out, text) {
+		if !seen[text] {
+			seen[text] = true
 			out = append(out, text)
 		}
 	}

@@ -36,7 +36,7 @@ func (c Config) signersWarnings() []string {
 	case err != nil: // there is no file, or checkSigners reports the error
 		return nil
 	}
-	warnings := signers.Problems
+	warnings := firstWarnings(signers.Problems)
 	for _, name := range c.signedHandlers() {
 		if !signers.Allows(name, time.Now()) {
 			warnings = append(warnings, fmt.Sprintf("no key in %s may start the handler %q; see the manual: run.md#signed-handlers",

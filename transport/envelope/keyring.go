@@ -1,9 +1,6 @@
 package envelope
 
-import (
-	"bytes"
-	"slices"
-)
+import "bytes"
 
 // Keyring is an ordered list of keys. The first one is the primary key, which encrypts sent data.
 // All keys decrypt. A Keyring is immutable: to change keys, create a new one. A nil or empty
@@ -24,10 +21,17 @@ func NewKeyring(keys [][]byte, primary []byte) (*Keyring, error) {
 		}
 		return r, nil
 	}
+	seen := make(map[string]bool)
 	for _, key := range append([][]byte{primary}, keys...) {
-		if err := r.append(key); err != nil {
+		if seen[string(key)] {
+			continue
+		}
+		seen[string(key)] = true
+		k, err := newRingKey(key)
+		if err != nil {
 			return nil, err
 		}
+		r.keys = append(r.keys, k)
 	}
 	return r, nil
 }
@@ -55,17 +59,4 @@ func (r *Keyring) Primary() []byte {
 		return nil
 	}
 	return bytes.Clone(r.keys[0].key)
-}
-
-// append adds a copy of key, unless r already has it.
-func (r *Keyring) append(key []byte) error {
-	if slices.ContainsFunc(r.keys, func(k ringKey) bool { return bytes.Equal(k.key, key) }) {
-		return nil
-	}
-	k, err := newRingKey(key)
-	if err != nil {
-		return err
-	}
-	r.keys = append(r.keys, k)
-	return nil
 }
