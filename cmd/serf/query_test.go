@@ -12,6 +12,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/rpc"
+	"serf/sim/testutil"
 )
 
 // someAnswers are two acks and two responses, one of them binary.
@@ -31,6 +32,18 @@ func TestQueryTextKeepsBytes(t *testing.T) {
 		"Total Acks: 2\nTotal Responses: 2\n"
 	if got := out.String(); got != want {
 		t.Errorf("got\n%q\nwant\n%q", got, want)
+	}
+}
+
+func TestQueryEscapesResponsesOnlyForATerminal(t *testing.T) {
+	addr := serveBackend(t, fakeBackend{}, rpc.ServerConfig{})
+	const payload = "\x1b[2J\x1b]0;title\a\u009b\xff\rok\r\n\tC:\\é\n\n"
+	for terminal, want := range map[bool]string{
+		false: payload,
+		true:  `\x1b[2J\x1b]0;title\a\u009b\xff\rok` + "\n\tC:\\é\n\n",
+	} {
+		out, _, _ := runOn(addr, terminal, "query", "-no-ack", "echo", payload)
+		testutil.Want(t, "output", out, "Query 'echo' dispatched\nResponse from 'web1': "+want+"Total Responses: 1\n")
 	}
 }
 

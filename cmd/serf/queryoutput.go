@@ -1,12 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -58,13 +58,14 @@ type queryOutput struct {
 	w                io.Writer
 	json             *queryJSON // nil for text
 	acks             bool       // were requested
+	terminal         bool       // w is a terminal
 	acked, responded int
 }
 
 func (p *program) newQueryOutput(c *cli.Context) (*queryOutput, error) {
 	switch format := c.String("format"); format {
 	case "text":
-		return &queryOutput{w: p.stdout, acks: !c.Bool("no-ack")}, nil
+		return &queryOutput{w: p.stdout, acks: !c.Bool("no-ack"), terminal: p.terminal || isTerminal(p.stdout)}, nil
 	case "json":
 		return &queryOutput{w: p.stdout, json: &queryJSON{Responses: map[string]string{}, Base64: map[string][]byte{}}}, nil
 	default:
@@ -79,7 +80,7 @@ func (o *queryOutput) printf(format string, args ...any) {
 	}
 }
 
-// add prints responses byte for byte, except for one newline at the end.
+// add prints a reply, or keeps it for the JSON.
 func (o *queryOutput) add(a rpc.Answer) {
 	switch {
 	case o.json != nil:
@@ -89,8 +90,17 @@ func (o *queryOutput) add(a rpc.Answer) {
 		o.printf("Ack from '%s'\n", printable(a.From))
 	default:
 		o.responded++
-		o.printf("Response from '%s': %s\n", printable(a.From), bytes.TrimSuffix(a.Payload, []byte("\n")))
+		o.printf("Response from '%s': %s\n", printable(a.From), o.responseText(a.Payload))
 	}
+}
+
+// responseText returns a response without one newline at the end. Its bytes change only for a
+// terminal, where a member could otherwise clear the screen or overwrite other responses.
+func (o *queryOutput) responseText(payload []byte) string {
+	if o.terminal {
+		return strings.Join(outputLines(0, payload), "\n")
+	}
+	return strings.TrimSuffix(string(payload), "\n")
 }
 
 func (o *queryOutput) printTotals() {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"serf/agent/journal"
+	"serf/cmd/serf/internal/display"
 	"serf/cmd/serf/internal/secret"
 )
 
@@ -23,6 +24,7 @@ import (
 type console struct {
 	w        io.Writer
 	journald bool           // systemd's journal reads w
+	terminal bool           // w is a terminal
 	json     bool           // print JSON objects; must be set before the first output
 	hidden   *secret.Filter // may be nil
 	timeout  time.Duration  // 0: printTimeout
@@ -38,7 +40,8 @@ type console struct {
 var _ journal.LineWriter = (*console)(nil)
 
 func (c Command) newConsole() *console {
-	return &console{w: c.Stdout, journald: isJournald(c.Stdout, c.Getenv("JOURNAL_STREAM")), timeout: c.ShortWaits}
+	return &console{w: c.Stdout, journald: isJournald(c.Stdout, c.Getenv("JOURNAL_STREAM")),
+		terminal: isTerminal(c.Stdout), timeout: c.ShortWaits}
 }
 
 // output prints a message with the prefix "==> ". Warnings and errors also go to the log.
@@ -167,6 +170,9 @@ func (c *console) format(l journal.Line, text string) string {
 		text = strings.TrimSuffix(object.String(), "\n")
 	}
 	text = c.hidden.Hide(text)
+	if c.terminal && !c.json {
+		text = escapeLines(text)
+	}
 	if c.journald {
 		text = addPriority(l.Level, text)
 	}
@@ -216,15 +222,40 @@ func (c *console) print(level journal.Level, prefix, text string) {
 	}
 }
 
+// escapeLines escapes the control characters of text, except for newlines and tabs. A setting such
+// as the agent's name could otherwise control the terminal.
+func escapeLines(text string) string {
+	var b strings.Builder
+	for {
+		end := strings.IndexAny(text, "\n\t")
+		if end < 0 {
+			return b.String() + display.Printable(text)
+		}
+		b.WriteString(display.Printable(text[:end]) + text[end:end+1])
+		text = text[end+1:]
+	}
+}
+
+// fileInfo describes the file that w writes to, or returns nil.
+func fileInfo(w io.Writer) fs.FileInfo {
+	f, ok := w.(interface{ Stat() (fs.FileInfo, error) })
+	if !ok {
+		return nil
+	}
+	info, _ := f.Stat() // nil after an error
+	return info
+}
+
+func isTerminal(w io.Writer) bool {
+	info := fileInfo(w)
+	return info != nil && info.Mode()&fs.ModeCharDevice != 0
+}
+
 // isJournald reports whether w is the connection to systemd's journal that stream identifies.
 // stream is the value of JOURNAL_STREAM: device and inode.
 func isJournald(w io.Writer, stream string) bool {
-	f, ok := w.(interface{ Stat() (os.FileInfo, error) })
-	if !ok || stream == "" {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && deviceAndInode(info) == stream
+	info := fileInfo(w)
+	return stream != "" && info != nil && deviceAndInode(info) == stream
 }
 
 // addPriority adds a syslog priority to each line of text, from which systemd's journal takes the

@@ -3,10 +3,14 @@ package agentcmd
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"reflect"
+	"strings"
 	"testing"
 
 	"serf/agent/journal"
+	"serf/sim/testutil"
 )
 
 func TestLinesOfOneTextHaveOnePriority(t *testing.T) {
@@ -29,5 +33,28 @@ func TestPartsKeepsErrorsWithTheirOwnText(t *testing.T) {
 	}
 	if want := []string{"a", "c", "a and b", "b"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// fileLike collects output, and describes itself as the file at path.
+type fileLike struct {
+	strings.Builder
+	path string
+}
+
+func (f *fileLike) Stat() (fs.FileInfo, error) { return os.Stat(f.path) }
+
+func TestMessagesAreEscapedOnlyForATerminal(t *testing.T) {
+	const text = "Node name: 'a\x1b[2J\r\u009b'\n\t\"é\" C:\\"
+	for path, want := range map[string]string{
+		t.TempDir(): text,
+		os.DevNull:  `Node name: 'a\x1b[2J\r\u009b'` + "\n\t\"é\" C:\\", // a character device
+	} {
+		out := &fileLike{path: path}
+		c := Command{Stdout: out, Getenv: func(string) string { return "" }, ShortWaits: testutil.HangTimeout}.newConsole()
+		c.info(text)
+		c.output(text)
+		c.problems(errors.New(text))
+		testutil.Want(t, path, out.String(), "    "+want+"\n==> "+want+"\n==> "+want+"\n")
 	}
 }
