@@ -15,6 +15,7 @@ import (
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/swim"
 	"serf/transport"
 	"serf/transport/memnet"
@@ -129,6 +130,33 @@ func TestEachEventIsLogged(t *testing.T) {
 	}
 	if users, queries := countLines(log, "Received event: user-event: e"), countLines(log, "Received event: query: e"); users != 100 || queries != 100 {
 		t.Errorf("%d and %d lines about 100 events and 100 queries", users, queries)
+	}
+}
+
+func TestFloodOfEventsDoesNotFillTheLog(t *testing.T) {
+	for _, flood := range []eventbus.EventType{eventbus.User, eventbus.Query} {
+		now := time.Unix(1e9, 0)
+		log := journal.New(journal.Options{Now: func() time.Time { return now }})
+		a := &Agent{log: log}
+		send := func(kind eventbus.EventType, name string, n int, interval time.Duration) {
+			for range n {
+				a.logEvent(eventbus.Event{Type: kind, Name: name})
+				now = now.Add(interval)
+			}
+		}
+		send(flood, "flood", 200*60, 5*time.Millisecond)
+		testutil.Want(t, "lines in a minute", countLines(log, ": flood"), eventLinesMax+5)
+		testutil.Want(t, "lines with a count", countLines(log, ": flood (1999 similar lines suppressed)"), 4)
+
+		other := map[eventbus.EventType]eventbus.EventType{eventbus.User: eventbus.Query, eventbus.Query: eventbus.User}[flood]
+		send(other, "other", 10, 0)
+		testutil.Want(t, "lines of the other type", countLines(log, ": other"), 10)
+		send(eventbus.MemberFailed, "", eventLinesMax+1, 0)
+		testutil.Want(t, "lines about members", countLines(log, "member-failed"), eventLinesMax+1)
+
+		now = now.Add(10 * time.Second)
+		send(flood, "calm", 20*20, 50*time.Millisecond)
+		testutil.Want(t, "lines at an ordinary rate", countLines(log, ": calm"), 20*20)
 	}
 }
 

@@ -69,26 +69,39 @@ type outage struct {
 func newOutage(t *testing.T, program string) *outage {
 	o := &outage{Cluster: process.NewNetwork(t).NewCluster()}
 	o.sender, o.peer = o.Add(program), o.Add(program)
-	o.peer.OnLine = func(line string) {
-		if strings.Contains(line, "Received event: user-event") {
-			o.received.Add(1)
-		}
-	}
 	o.Join(o.Agents...)
 	o.AwaitAgreement()
 	// Only a probe shows that the peer can fetch events.
 	testutil.Eventually(t, "n1 has probed n2", func() bool { return o.sender.Run(t, "rtt", "n2").Status == 0 })
+	// The log omits some events of a burst.
+	client := dial(t, o.peer)
+	t.Cleanup(func() { _ = client.Close() })
+	stream, err := client.Stream(t.Context(), "user")
+	testutil.Require(t, err)
+	go func() {
+		for {
+			if _, err := stream.Next(t.Context()); err != nil {
+				return
+			}
+			o.received.Add(1)
+		}
+	}()
 	return o
+}
+
+// dial connects to an agent from its host.
+func dial(t *testing.T, a *process.Agent) (client *rpc.Client) {
+	testutil.Require(t, a.Host.Do(func() (err error) {
+		client, err = rpc.Dial(t.Context(), rpc.Options{Addr: a.RPC})
+		return err
+	}))
+	return client
 }
 
 // sendBurst waits until the peer has failed, and sends the events.
 func (o *outage) sendBurst(t *testing.T, events int) {
 	testutil.Require(t, o.sender.AwaitMembers(t.Context(), 1, process.Timeout))
-	var client *rpc.Client
-	testutil.Require(t, o.sender.Host.Do(func() (err error) {
-		client, err = rpc.Dial(t.Context(), rpc.Options{Addr: o.sender.RPC})
-		return err
-	}))
+	client := dial(t, o.sender)
 	defer client.Close()
 	for i := range events {
 		testutil.Require(t, client.UserEvent(t.Context(), fmt.Sprint("e", i), nil, false))
