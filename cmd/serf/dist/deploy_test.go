@@ -39,9 +39,9 @@ func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
 
 	// A full disk stops a new version, but not a rollback.
 	h.run("! cat /dev/zero >/srv/filler")
-	h.wants(h.run("! "+release("v3")), "disk may be full")
+	h.wants(h.run("! "+release("v3")), "needs more than 0 KiB")
 	h.run(release("v1") + "; grep v1 /root/running")
-	h.wants(h.run("truncate -s -100K /srv/filler; ! "+release("v3")), "cannot unpack v3")
+	h.wants(h.run("truncate -s -100K /srv/filler; ! "+release("v3")), "90% of what is free")
 	h.run("rm /srv/filler; " + release("v3") + "; grep v3 /root/running; cmp /root/large /srv/current/large")
 
 	// The script has its own lock, so the reference lets a handler under sudo omit flock.
