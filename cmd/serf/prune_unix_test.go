@@ -96,7 +96,7 @@ func TestPruneFailsWithTheCause(t *testing.T) {
 		{fakeBackend{}, "echo n1", "Nothing was pruned: the agent is HashiCorp Serf;"},
 		{rated(agent.ViewIsolated), "echo n1", "Nothing was pruned: isolated: "},
 		{rated(agent.ViewJoined), "echo n1; exit 2", "list-hosts has failed: exit status 2\n"},
-		{rated(agent.ViewJoined), "echo n1", "db\nError pruning stuck: timed out broadcasting node removal\n"},
+		{rated(agent.ViewJoined), "echo n1", "db\nweb\nError pruning stuck: timed out broadcasting node removal\n"},
 	} {
 		out, _, status := runOn(serveBackend(t, tt.backend, rpc.ServerConfig{}), false, "prune", writeLister(t, tt.script))
 		if status != exitFailure || !strings.Contains(out, tt.want) {
