@@ -47,6 +47,16 @@ func TestQueryEscapesResponsesOnlyForATerminal(t *testing.T) {
 	}
 }
 
+func TestErrorsAreEscapedOnlyForATerminal(t *testing.T) {
+	addr := serveBackend(t, fakeBackend{}, rpc.ServerConfig{})
+	for terminal, want := range map[bool]string{false: "(\x1bc\r", true: `(\x1bc\r`} {
+		out, _, status := runOn(addr, terminal, "members", "-name=(\x1bc\r")
+		if status != exitFailure || !strings.Contains(out, want) {
+			t.Errorf("terminal %v: exit status %d, printed %q, want %q", terminal, status, out, want)
+		}
+	}
+}
+
 func TestQueryJSON(t *testing.T) {
 	for _, tt := range []struct {
 		answers []rpc.Answer

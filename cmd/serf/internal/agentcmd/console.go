@@ -171,7 +171,8 @@ func (c *console) format(l journal.Line, text string) string {
 	}
 	text = c.hidden.Hide(text)
 	if c.terminal && !c.json {
-		text = escapeLines(text)
+		// A setting such as the agent's name could otherwise control the terminal.
+		text = display.Text(text)
 	}
 	if c.journald {
 		text = addPriority(l.Level, text)
@@ -219,20 +220,6 @@ func (c *console) print(level journal.Level, prefix, text string) {
 	select {
 	case <-printed:
 	case <-time.After(cmp.Or(c.timeout, printTimeout)):
-	}
-}
-
-// escapeLines escapes the control characters of text, except for newlines and tabs. A setting such
-// as the agent's name could otherwise control the terminal.
-func escapeLines(text string) string {
-	var b strings.Builder
-	for {
-		end := strings.IndexAny(text, "\n\t")
-		if end < 0 {
-			return b.String() + display.Printable(text)
-		}
-		b.WriteString(display.Printable(text[:end]) + text[end:end+1])
-		text = text[end+1:]
 	}
 }
 

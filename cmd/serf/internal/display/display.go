@@ -23,6 +23,21 @@ func Printable(s string) string {
 	return strings.ReplaceAll(q[1:len(q)-1], `\"`, `"`)
 }
 
+// Text is like Printable, but keeps newlines, tabs and all backslashes.
+func Text(s string) string {
+	var b strings.Builder
+	for len(s) > 0 {
+		r, size := utf8.DecodeRuneInString(s)
+		if r == '\n' || r == '\t' {
+			b.WriteRune(r)
+		} else {
+			b.WriteString(Printable(s[:size]))
+		}
+		s = s[size:]
+	}
+	return b.String()
+}
+
 // Address returns the gossip address of m.
 func Address(m rpc.Member) string {
 	return net.JoinHostPort(m.Addr.String(), strconv.Itoa(int(m.Port)))
