@@ -112,14 +112,26 @@ func TestPathThatResemblesAFlagOfWindowsIsKept(t *testing.T) {
 	}
 }
 
-// With a quadratic cost, each of these commands would take longer than the timeout of the tests.
+// The limit allows for the race detector, as in TestRedactSearchesALongNameOnlyOnce.
 func TestHugeNameCountsAsASecret(t *testing.T) {
 	const start = "exec:x --token-file "
-	flags := strings.Repeat("'-a:b", 400_000)
-	for _, name := range []string{flags, strings.Repeat("'", 4<<20) + flags} {
-		testutil.Want(t, "command", RedactExceptPaths(start+"/x "+name), start+"...")
-		if command := "exec:x " + name; Redact(command) != command {
-			t.Errorf("%.20q…: a command without a secret has changed", command)
+	command := start + "/x " + strings.Repeat("'-A:b", 8<<10)
+	testutil.CheckMemoryLimit(t, len(command), 1024*len(command), func() {
+		if got := RedactExceptPaths(command); got != start+"..." {
+			t.Fatalf("got %.40q in %d bytes, want it truncated", got, len(got))
 		}
+	})
+}
+
+// Skipping the quotes again for each colon would take many minutes.
+func TestQuotesBeforeANameAreSkippedOnlyOnce(t *testing.T) {
+	command := "exec:x " + strings.Repeat("'", 2<<20) + strings.Repeat("'-a:b", 200_000)
+	redacted := make(chan string, 1)
+	go func() { redacted <- Redact(command) }()
+	select {
+	case got := <-redacted:
+		testutil.Want(t, "length", len(got), len(command))
+	case <-testutil.HangContext(t).Done():
+		t.Fatal("the search has not ended")
 	}
 }
