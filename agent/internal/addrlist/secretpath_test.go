@@ -111,3 +111,27 @@ func TestPathThatResemblesAFlagOfWindowsIsKept(t *testing.T) {
 		testutil.Want(t, addr, RedactExceptPaths(addr), addr)
 	}
 }
+
+// The limit allows for the race detector, as in TestRedactSearchesALongNameOnlyOnce.
+func TestHugeNameCountsAsASecret(t *testing.T) {
+	const start = "exec:x --token-file "
+	command := start + "/x " + strings.Repeat("'-A:b", 8<<10)
+	testutil.CheckMemoryLimit(t, len(command), 1024*len(command), func() {
+		if got := RedactExceptPaths(command); got != start+"..." {
+			t.Fatalf("got %.40q in %d bytes, want it truncated", got, len(got))
+		}
+	})
+}
+
+// Skipping the quotes again for each colon would take many minutes.
+func TestQuotesBeforeANameAreSkippedOnlyOnce(t *testing.T) {
+	command := "exec:x " + strings.Repeat("'", 2<<20) + strings.Repeat("'-a:b", 200_000)
+	redacted := make(chan string, 1)
+	go func() { redacted <- Redact(command) }()
+	select {
+	case got := <-redacted:
+		testutil.Want(t, "length", len(got), len(command))
+	case <-testutil.HangContext(t).Done():
+		t.Fatal("the search has not ended")
+	}
+}
