@@ -284,7 +284,7 @@ func TestClusterGetsWhatFollowsFromTheOtherSettings(t *testing.T) {
 		[]bool{cluster.Encrypted, cluster.ReportProbes, cluster.ApplicationState}, true, true, false)
 	testutil.Want(t, "keys", len(cluster.Keys), 1)
 
-	got.Keyring, got.OnProbe = nil, nil
+	got.Keyring, got.OnProbe, got.Cluster.DisableCoordinates = nil, nil, true
 	got, err = got.withAddress(bound)
 	testutil.Require(t, err)
 	testutil.Want(t, "keys or probes without these settings", got.Cluster.Encrypted || got.Cluster.Keys != nil || got.Cluster.ReportProbes, false)

@@ -29,19 +29,6 @@ func (c *Cluster) Coordinate() (coordinate.Coordinate, bool) {
 	return c.coordinates.Coordinate(), true
 }
 
-// CachedCoordinate returns the network coordinate of a member as of its last probe, or false if
-// there is none.
-func (c *Cluster) CachedCoordinate(name string) (coordinate.Coordinate, bool) {
-	id, known := c.table.ID(name)
-	switch {
-	case c.coordinates == nil || !known:
-		return coordinate.Coordinate{}, false
-	case name == c.env.Name():
-		return c.coordinates.Coordinate(), true
-	}
-	return c.coordinates.Peer(id)
-}
-
 // onPinged updates the local coordinate with the round-trip time of a probe. An ack from another
 // member with the local name belongs to a name conflict.
 func (c *Cluster) onPinged(now time.Time, e *swim.Event) {
@@ -58,16 +45,26 @@ func (c *Cluster) onPinged(now time.Time, e *swim.Event) {
 		c.reconnect.OnFailedAck(now, failed)
 		return
 	}
+	accepted := false
+	if c.coordinates != nil {
+		accepted = c.coordinates.HandleAck(id, e.Payload, e.RTT, c.env.Rand()) == nil // it counts errors
+	}
+	if accepted {
+		c.announceCoordinate()
+	}
 	if c.cfg.ReportProbes {
-		c.env.Notice(Notice{Kind: NoticeSwim, Swim: *e})
+		c.reportProbe(e, accepted)
 	}
-	if c.coordinates == nil {
-		return
+}
+
+// reportProbe passes a probe to the driver, which keeps the coordinates of peers for its readers.
+func (c *Cluster) reportProbe(e *swim.Event, hasCoordinate bool) {
+	n := Notice{Kind: NoticeSwim, Swim: *e}
+	if hasCoordinate {
+		peer, _ := coordinate.DecodePayload(e.Payload) // HandleAck has accepted it
+		n.Coordinate = &peer
 	}
-	if err := c.coordinates.HandleAck(id, e.Payload, e.RTT, c.env.Rand()); err != nil {
-		return // counted by HandleAck
-	}
-	c.announceCoordinate()
+	c.env.Notice(n)
 }
 
 // announceCoordinate adds the local coordinate to future acks.

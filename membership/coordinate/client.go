@@ -59,9 +59,10 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Client maintains the local coordinate, and stores those of its peers, at about 140 bytes each.
+// Client maintains the local coordinate, and stores the last round-trip times of its peers, at
+// about 50 bytes each.
 //
-// Invariants: all coordinates pass Check; there are at most Config.PeersMax peers.
+// Invariants: the local coordinate passes Check; there are at most Config.PeersMax peers.
 type Client struct {
 	stats    Stats
 	peers    peers
@@ -81,16 +82,7 @@ func New(cfg Config) (Client, error) {
 // Coordinate returns the local coordinate.
 func (c *Client) Coordinate() Coordinate { return c.local }
 
-// Peer returns the last accepted coordinate of a peer, or false if there is none.
-func (c *Client) Peer(number uint32) (Coordinate, bool) {
-	p := c.peers.lookup(number)
-	if p == nil {
-		return Coordinate{}, false
-	}
-	return p.coordinate, true
-}
-
-// Len returns the number of peers with a coordinate.
+// Len returns the number of peers with a round-trip time.
 func (c *Client) Len() int { return c.peers.known }
 
 // Forget removes a peer, if it exists. Its number can then be reused.
@@ -114,7 +106,7 @@ func (c *Client) Update(number uint32, other *Coordinate, rtt time.Duration, u U
 	if rtt == 0 {
 		c.stats.ZeroRTT++
 	}
-	c.move(c.peers.note(number, other, rtt).Seconds(), other, u)
+	c.move(c.peers.note(number, rtt).Seconds(), other, u)
 	return nil
 }
 

@@ -103,7 +103,7 @@ func TestZeroRoundTripTimeIsAccepted(t *testing.T) {
 	}
 }
 
-func TestForgetDropsFilterAndCoordinate(t *testing.T) {
+func TestForgetDropsTheRoundTripsOfAPeer(t *testing.T) {
 	c, rng, other := newClient(t, DefaultConfig()), newRand(1), Initial()
 	for range 3 {
 		if err := c.Update(1, &other, time.Second, rng); err != nil {
@@ -112,7 +112,7 @@ func TestForgetDropsFilterAndCoordinate(t *testing.T) {
 	}
 	c.Forget(1)
 	c.Forget(7)
-	if _, known := c.Peer(1); known || c.Len() != 0 {
+	if known := c.peers.lookup(1) != nil; known || c.Len() != 0 {
 		t.Errorf("got known %v, %d peers; want false, 0", known, c.Len())
 	}
 	// A different member with the same number.

@@ -160,7 +160,7 @@ func FuzzPayload(f *testing.F) {
 		if err != nil {
 			return
 		}
-		got, _ := c.Peer(1)
+		got, _ := DecodePayload(b)
 		again, err := DecodePayload(longPayload(&got))
 		if err != nil || !sameBits(again, got) {
 			t.Fatalf("got %+v, %v; want %+v", again, err, got)

@@ -3,13 +3,9 @@ package coordinate
 import "time"
 
 // peer is the data about one peer.
-type peer struct {
-	coordinate Coordinate
-	latency    latency
-	_          [8]byte // aligns it to two cache lines
-}
+type peer struct{ latency latency }
 
-// known reports whether the peer has a coordinate.
+// known reports whether the peer has a round-trip time.
 func (p *peer) known() bool { return p.latency.len > 0 }
 
 // peers is a hash table of peers by number. The record of a forgotten peer is reused for the next
@@ -21,7 +17,7 @@ type peers struct {
 	pages []*[pageLen]peer // the records; their addresses do not change
 	free  []peer           // unused records of the last page
 	len   int              // used records
-	known int              // peers with a coordinate
+	known int              // peers with a round-trip time
 }
 
 // slot refers to the record of a peer. It includes the number, so that a lookup accesses one record
@@ -59,7 +55,7 @@ func (p *peers) lookup(number uint32) *peer {
 
 // note stores the result of a probe, and returns the median of the peer's latest round-trip times.
 // It does not read the record of a new peer, which would cause a cache miss in simulations.
-func (p *peers) note(number uint32, at *Coordinate, rtt time.Duration) time.Duration {
+func (p *peers) note(number uint32, rtt time.Duration) time.Duration {
 	if 2*p.len >= len(p.index) {
 		p.grow()
 	}
@@ -72,7 +68,7 @@ func (p *peers) note(number uint32, at *Coordinate, rtt time.Duration) time.Dura
 		p.len++
 		p.known++
 		*s = slot{number, uint32(p.len)}
-		p.free[0] = peer{coordinate: *at, latency: latency{samples: [3]time.Duration{rtt}, len: 1}}
+		p.free[0] = peer{latency: latency{samples: [3]time.Duration{rtt}, len: 1}}
 		p.free = p.free[1:]
 		return rtt
 	}
@@ -80,7 +76,6 @@ func (p *peers) note(number uint32, at *Coordinate, rtt time.Duration) time.Dura
 	if !known.known() {
 		p.known++
 	}
-	known.coordinate = *at
 	return known.latency.add(rtt)
 }
 

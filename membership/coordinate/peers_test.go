@@ -21,7 +21,7 @@ func TestPeersMatchMapModel(t *testing.T) {
 				continue
 			}
 			rtt := time.Duration(rapid.IntRange(1, 1000).Draw(t, "rtt"))
-			p.note(number, &Coordinate{Error: float64(rtt)}, rtt)
+			p.note(number, rtt)
 			model[number] = rtt
 		}
 		if p.known != len(model) {
@@ -29,7 +29,7 @@ func TestPeersMatchMapModel(t *testing.T) {
 		}
 		for number := range uint32(61) {
 			is, want := p.lookup(number*256), model[number*256]
-			if (is != nil) != (want != 0) || (is != nil && (is.coordinate.Error != float64(want) || is.latency.samples[is.latency.len-1] != want)) {
+			if (is != nil) != (want != 0) || (is != nil && is.latency.samples[is.latency.len-1] != want) {
 				t.Errorf("peer %d: got %+v, want a last round trip of %v", number, is, want)
 			}
 		}

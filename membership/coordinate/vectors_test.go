@@ -330,8 +330,8 @@ func checkOutcome(t *testing.T, v *payloadVector, err error, c *Client) {
 
 func checkDecoded(t *testing.T, v *payloadVector, b []byte, c *Client) {
 	t.Helper()
-	got, known := c.Peer(1)
-	if want := v.Decoded.coordinate(t); !known || !sameBits(got, want) {
+	got, err := DecodePayload(b)
+	if want := v.Decoded.coordinate(t); err != nil || c.Len() != 1 || !sameBits(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	encoded := longPayload(&got)

@@ -272,6 +272,9 @@ func (p *Calls) Close() {
 
 // ReportProbe passes the round-trip time of a probe to the application, unless it is too busy.
 func (p *Calls) ReportProbe(e *swim.Event) {
+	if p.on.Probe == nil {
+		return
+	}
 	member, rtt := e.Info.Name, e.RTT
 	p.addBulk("Config.OnProbe", 1, func(int) { p.on.Probe(member, rtt) })
 }

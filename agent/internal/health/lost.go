@@ -37,5 +37,8 @@ func (l *Lost) Remove(name string) {
 func (l *Lost) List() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if len(l.names) == 0 {
+		return nil // without the allocations of an iterator
+	}
 	return slices.Sorted(maps.Keys(l.names))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/membership/coordinate"
 	"serf/membership/snapshot"
 	"serf/swim"
 )
@@ -174,6 +175,9 @@ type Notice struct {
 	Queue           string // QueueDepth: Intent, Event or Query
 	Depth           int    // QueueDepth, EventsUnsent
 	Err             error
+
+	// Coordinate is that of the peer with swim.EventPingAcked, or nil if none was accepted.
+	Coordinate *coordinate.Coordinate
 }
 
 // ApplicationMessage is a message of another member's application.
