@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/sim/testutil"
+	"serf/transport/envelope"
 )
 
 func TestProfilesAreThoseOfHashiCorp(t *testing.T) {
@@ -48,6 +49,26 @@ func TestKeyringHasThePrimaryKeyFirst(t *testing.T) {
 	for _, primary := range [][]byte{nil, []byte("short")} {
 		if _, err := NewKeyring([][]byte{first}, primary); err == nil {
 			t.Errorf("no error for the primary key %q", primary)
+		}
+	}
+}
+
+func TestKeyringAcceptsTheSameKeysAsTheAgent(t *testing.T) {
+	samples := [][]byte{nil, []byte("short"), make([]byte, 16), make([]byte, 24), make([]byte, 32)}
+	lists := [][][]byte{nil}
+	for _, first := range samples {
+		for _, second := range samples {
+			lists = append(lists, [][]byte{first, second})
+		}
+	}
+	for _, primary := range samples {
+		for _, keys := range lists {
+			got, err := NewKeyring(keys, primary)
+			want, wantErr := envelope.NewKeyring(keys, primary)
+			testutil.Want(t, "error", err, wantErr)
+			if err == nil {
+				testutil.WantEqual(t, "keys", got.GetKeys(), want.Keys())
+			}
 		}
 	}
 }
