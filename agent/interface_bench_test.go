@@ -129,6 +129,8 @@ func BenchmarkInterfaceWrites(b *testing.B) {
 	})
 }
 
+// The stand-ins do not support updates, like members of HashiCorp Serf. The times of Broadcast and
+// Publish therefore include the agent's questions about that support.
 func BenchmarkInterfaceMessages(b *testing.B) {
 	payload, peer := make([]byte, 20), standin.Name(0)
 	measureCalls(b, []timedCall{

@@ -45,6 +45,28 @@ func TestStatsShowEachCommandThatHasReturned(t *testing.T) {
 	})
 }
 
+func TestStatsFollowEachChangeOfTheSuspects(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		a, outsider := w.cluster(3)[0], w.endpoint(9)
+		w.pass(time.Minute)
+		w.isolate(2, true)
+		w.isolate(3, true)
+		want := map[string]string{}
+		for _, i := range []int{2, 3} {
+			w.packet(outsider, 1, swim.AppendSuspect(nil, &swim.SuspectMessage{Incarnation: 1, Node: []byte(name(i)), From: []byte("n1")}))
+			w.pass(10 * time.Millisecond)
+			want[name(i)] = addr(i).String()
+			clear(a.Stats()["suspects"]) // the caller owns the result
+			before := a.stats.iterations.Load()
+			clear(a.Stats()["suspects"])
+			testutil.WantEqual(t, "suspects", a.Stats()["suspects"], want)
+			testutil.Want(t, "iterations for further calls", a.stats.iterations.Load(), before)
+		}
+		w.pass(time.Minute)
+		testutil.Want(t, "suspects after their failure", len(a.Stats()["suspects"]), 0)
+	})
+}
+
 func TestOnProbeFindsTheCoordinateOfItsMember(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		var a *Agent

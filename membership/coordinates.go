@@ -61,8 +61,8 @@ func (c *Cluster) onPinged(now time.Time, e *swim.Event) {
 func (c *Cluster) reportProbe(e *swim.Event, hasCoordinate bool) {
 	n := Notice{Kind: NoticeSwim, Swim: *e}
 	if hasCoordinate {
-		peer, _ := coordinate.DecodePayload(e.Payload) // HandleAck has accepted it
-		n.Coordinate = &peer
+		c.probed, _ = coordinate.DecodePayload(e.Payload) // HandleAck has accepted it
+		n.Coordinate = &c.probed
 	}
 	c.env.Notice(n)
 }

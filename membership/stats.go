@@ -111,23 +111,31 @@ type Counters struct {
 }
 
 // Stats returns the current statistics.
-func (c *Cluster) Stats() Stats {
+func (c *Cluster) Stats() (s Stats) {
+	c.ReadStats(&s)
+	return s
+}
+
+// ReadStats updates s, which is zero or from an earlier call for c. An agent calls it for each
+// input, so it avoids copies of the whole struct.
+func (c *Cluster) ReadStats(s *Stats) {
 	t, g := &c.table, &c.gossip
-	s := Stats{
-		Members: t.Len(), Failed: t.Failed(), Left: t.Len() - t.Present() - t.Failed(),
-		Intents: t.Intents(), Lost: c.reconnect.Lost(),
-		IntentQueue: g.Len(spread.Intents), QueryQueue: g.Len(spread.Queries),
-		EventQueue: g.Len(spread.Events) + c.events.Pending(), EventsWaiting: c.events.Pending(),
-		Queued: g.Stats(spread.Intents), QueuedQuery: g.Stats(spread.Queries), QueuedEvent: g.Stats(spread.Events),
-		Health: c.node.Health(), Swim: c.node.Stats(), Queries: c.queries.Stats(), Counters: Counters(c.env.Stats),
-		Encrypted: c.cfg.Encrypted || c.cfg.Keys != nil,
-	}
+	s.Members, s.Failed, s.Left = t.Len(), t.Failed(), t.Len()-t.Present()-t.Failed()
+	s.Intents, s.Lost, s.Health = t.Intents(), c.reconnect.Lost(), c.node.Health()
+	s.IntentQueue, s.QueryQueue = g.Len(spread.Intents), g.Len(spread.Queries)
+	s.EventQueue, s.EventsWaiting = g.Len(spread.Events)+c.events.Pending(), c.events.Pending()
+	s.Queued = g.Stats(spread.Intents)
+	s.QueuedQuery = g.Stats(spread.Queries)
+	s.QueuedEvent = g.Stats(spread.Events)
+	s.Swim = c.node.Stats()
+	s.Queries = c.queries.Stats()
+	s.Counters = Counters(c.env.Stats)
+	s.Encrypted = c.cfg.Encrypted || c.cfg.Keys != nil
 	s.Events, s.EventUnordered = c.events.Stats()
 	s.MemberTime, s.EventTime, s.QueryTime = c.LamportTimes()
 	if c.coordinates != nil {
 		s.Coordinates, s.Coordinate = true, c.coordinates.Stats()
 	}
-	return s
 }
 
 // Map returns the "serf" group of the statistics that `serf info` shows.

@@ -2,6 +2,7 @@ package views
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"serf/membership"
 )
@@ -12,6 +13,8 @@ import (
 type Stats struct {
 	mu     sync.Mutex
 	latest membership.Stats
+
+	detectorGeneration atomic.Uint64
 }
 
 // Publish makes the stats and the view of c the latest ones. A reader that has seen a change in one
@@ -20,7 +23,8 @@ func (s *Stats) Publish(c *membership.Cluster, views *History) {
 	view := c.View()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.latest = c.Stats()
+	c.ReadStats(&s.latest)
+	s.detectorGeneration.Store(c.DetectorGeneration())
 	views.Publish(view)
 }
 
@@ -30,3 +34,6 @@ func (s *Stats) Latest() membership.Stats {
 	defer s.mu.Unlock()
 	return s.latest
 }
+
+// DetectorGeneration returns the published generation of the failure detector's member table.
+func (s *Stats) DetectorGeneration() uint64 { return s.detectorGeneration.Load() }
