@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"maps"
 	"strconv"
 
 	"serf/broadcast"
@@ -138,23 +139,39 @@ func (c *Cluster) ReadStats(s *Stats) {
 	}
 }
 
+// zeroMap is the result of Map for a member whose numbers are all zero. Most of them stay zero, and
+// copying an entry is faster than adding one.
+var zeroMap = map[string]string{
+	"members": "0", "failed": "0", "left": "0", "health_score": "0",
+	"member_time": "0", "event_time": "0", "query_time": "0",
+	"intent_queue": "0", "event_queue": "0", "query_queue": "0",
+	"encrypted": "false", "coordinate_resets": "0",
+}
+
 // Map returns the "serf" group of the statistics that `serf info` shows.
 func (s *Stats) Map() map[string]string {
-	m := map[string]string{
-		"members":      strconv.Itoa(s.Members),
-		"failed":       strconv.Itoa(s.Failed),
-		"left":         strconv.Itoa(s.Left),
-		"health_score": strconv.Itoa(s.Health),
-		"member_time":  strconv.FormatUint(s.MemberTime, 10),
-		"event_time":   strconv.FormatUint(s.EventTime, 10),
-		"query_time":   strconv.FormatUint(s.QueryTime, 10),
-		"intent_queue": strconv.Itoa(s.IntentQueue),
-		"event_queue":  strconv.Itoa(s.EventQueue),
-		"query_queue":  strconv.Itoa(s.QueryQueue),
-		"encrypted":    strconv.FormatBool(s.Encrypted),
+	m := maps.Clone(zeroMap)
+	set := func(name string, n uint64) {
+		if n > 0 {
+			m[name] = strconv.FormatUint(n, 10)
+		}
 	}
-	if s.Coordinates {
-		m["coordinate_resets"] = strconv.FormatUint(s.Coordinate.Resets, 10)
+	set("members", uint64(s.Members))
+	set("failed", uint64(s.Failed))
+	set("left", uint64(s.Left))
+	set("health_score", uint64(s.Health))
+	set("member_time", s.MemberTime)
+	set("event_time", s.EventTime)
+	set("query_time", s.QueryTime)
+	set("intent_queue", uint64(s.IntentQueue))
+	set("event_queue", uint64(s.EventQueue))
+	set("query_queue", uint64(s.QueryQueue))
+	set("coordinate_resets", s.Coordinate.Resets)
+	if s.Encrypted {
+		m["encrypted"] = "true"
+	}
+	if !s.Coordinates {
+		delete(m, "coordinate_resets")
 	}
 	return m
 }

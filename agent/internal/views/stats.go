@@ -28,11 +28,11 @@ func (s *Stats) Publish(c *membership.Cluster, views *History) {
 	views.Publish(view)
 }
 
-// Latest returns a copy of the stats that were published last.
-func (s *Stats) Latest() membership.Stats {
+// CopyTo copies the stats that were published last. A result would be copied several times.
+func (s *Stats) CopyTo(to *membership.Stats) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.latest
+	*to = s.latest
 }
 
 // DetectorGeneration returns the published generation of the failure detector's member table.
