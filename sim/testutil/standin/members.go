@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 
 	"serf/eventbus"
@@ -93,13 +94,15 @@ func ack(ping []byte) []byte {
 	return swim.AppendAck(nil, &swim.Ack{Sequence: p.Sequence, Payload: coordinate.AppendPayload(nil, new(coordinate.Initial()))})
 }
 
+var keyQueries = []string{eventbus.QueryListKeys, eventbus.QueryInstallKey, eventbus.QueryUseKey, eventbus.QueryRemoveKey}
+
 // respond sends the responses of all stand-ins if message is a new key operation.
 func (m *Members) respond(message []byte, reply func(from netip.AddrPort, message []byte)) {
 	if len(message) == 0 || eventbus.MessageType(message[0]) != eventbus.TypeQuery {
 		return
 	}
 	q, err := eventbus.DecodeQuery(message)
-	if err != nil || !eventbus.IsInternal(string(q.Name)) || q.LTime < m.answered {
+	if err != nil || !slices.Contains(keyQueries, string(q.Name)) || q.LTime < m.answered {
 		return
 	}
 	m.answered = q.LTime + 1
