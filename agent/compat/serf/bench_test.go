@@ -21,12 +21,14 @@ func sampleMembers(n int) []*agent.Member {
 	return members
 }
 
-// BenchmarkMembers measures what Serf.Members adds to reading the view of the agent.
-func BenchmarkMembers(b *testing.B) {
-	members := sampleMembers(1000)
+// BenchmarkMembersAfterAChange measures the first call of Serf.Members for each view.
+func BenchmarkMembersAfterAChange(b *testing.B) {
+	members := sampleMembers(5000)
+	views := [...]*agent.View{{Members: members}, {Members: members[1:]}}
+	var list memberList
 	b.ReportAllocs()
-	for b.Loop() {
-		copyMembers(members)
+	for i := 0; b.Loop(); i++ {
+		list.of(views[i%2])
 	}
 }
 

@@ -52,7 +52,7 @@ func TestProgramMayModifyMembers(t *testing.T) {
 		a := w.start(0, withTags("role=web"))
 		want := a.LocalMember()
 		a.conf.Tags["role"] = "changed"
-		for _, m := range []Member{a.LocalMember(), a.Members()[0], a.take()[0].(MemberEvent).Members[0]} {
+		for _, m := range []Member{a.LocalMember(), a.take()[0].(MemberEvent).Members[0]} {
 			m.Tags["role"], m.Addr[0] = "changed", 99
 		}
 		a.Members()[0].Status = StatusFailed
