@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"serf/agent"
@@ -172,5 +171,5 @@ func (s *source) close() {
 func isRejection(err error) bool {
 	remote, isRemote := errors.AsType[*rpc.RemoteError](err)
 	_, isWrongCertificate := errors.AsType[*tls.CertificateVerificationError](err)
-	return isWrongCertificate || (isRemote && !strings.HasPrefix(remote.Text, "Too many clients"))
+	return isWrongCertificate || (isRemote && remote.IsFinal())
 }

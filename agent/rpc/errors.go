@@ -61,6 +61,13 @@ type RemoteError struct {
 
 func (e *RemoteError) Error() string { return e.Text }
 
+// IsFinal reports whether a client that reconnects after this error must expect it again. Only the
+// limit of connections is not final: it ends when another client disconnects.
+func (e *RemoteError) IsFinal() bool {
+	tooManyClients, _, _ := strings.Cut(textTooManyClients, " (")
+	return !strings.HasPrefix(e.Text, tooManyClients)
+}
+
 // DecodeError is an invalid request.
 type DecodeError struct {
 	// Message is "request header" or the command.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -115,9 +114,7 @@ func (f *feed) reconnect(ctx context.Context, err error) *session {
 				return s
 			}
 		}
-		// The limit of connections ends when another client disconnects.
-		remote, isRemote := errors.AsType[*rpc.RemoteError](err)
-		if isRemote && !strings.HasPrefix(remote.Text, "Too many clients") {
+		if remote, isRemote := errors.AsType[*rpc.RemoteError](err); isRemote && remote.IsFinal() {
 			f.rejected <- err
 			return nil
 		}
