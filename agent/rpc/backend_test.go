@@ -34,6 +34,8 @@ var _ Backend = (*fakeBackend)(nil)
 func (f *fakeBackend) Members() []*eventbus.Member         { return f.members }
 func (f *fakeBackend) Stats() map[string]map[string]string { return f.stats }
 
+func (f *fakeBackend) ViewStats() map[string]map[string]string { return f.stats }
+
 func (f *fakeBackend) RecentEvents() []agent.RecentEvent { return nil }
 
 func (f *fakeBackend) RatedView() agent.RatedView {

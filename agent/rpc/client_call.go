@@ -63,6 +63,6 @@ func (c *Client) keys(ctx context.Context, command string, body []byte) (KeyResu
 
 // Coordinate returns the network coordinate of a member, or false if the agent does not know it.
 func (c *Client) Coordinate(ctx context.Context, node string) (coordinate.Coordinate, bool, error) {
-	p, err := fetch[coordinateReply](ctx, c, request{command: "get-coordinate", body: encode(coordinateRequest{node})})
+	p, err := fetch[coordinateReply](ctx, c, request{command: "get-coordinate", body: encode(coordinateRequest{Node: node})})
 	return p.coordinate(), p.Ok, err
 }

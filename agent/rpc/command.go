@@ -65,6 +65,7 @@ var commands = map[string]command{
 	"leave":            {op: control.Leave, handler: withoutBody((*conn).runLeave)},
 	"force-leave":      {op: control.ForceLeave, kind: kindLeave, handler: withBody((*conn).runForceLeave)},
 	"stats":            {op: control.ReadStats, handler: withoutBody((*conn).runStats), empty: statsReply{}},
+	"view-stats":       {op: control.ReadStats, handler: withoutBody((*conn).runViewStats), empty: statsReply{}},
 	"stop":             {handler: withBody((*conn).runStop)},
 	"event":            {op: control.SendEvent, handler: withBody((*conn).runEvent)},
 	"tags":             {op: control.ChangeTags, handler: withBody((*conn).runTags)},
@@ -83,7 +84,7 @@ var commands = map[string]command{
 	"report-render":    {op: control.ReadMembers, handler: withBody((*conn).runReportRender), isConfigured: takesReports},
 	"values":           {op: control.ReadEvents, kind: kindValues, handler: withBody((*conn).runValues), empty: noValues, isConfigured: hasValues},
 	"set-value":        {op: control.SendEvent, kind: kindValues, handler: withBody((*conn).runSetValue), empty: ValueResult{}, isConfigured: hasValues},
-	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinate), empty: coordinateReply{}},
+	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinateOrRTTs), empty: coordinateReply{}},
 }
 
 func hasDoctor(cfg *ServerConfig) bool    { return cfg.Doctor != nil }
@@ -137,6 +138,12 @@ func (c *conn) runStats(seq uint64) error {
 		stats[name] = emptyIfNil(group)
 	}
 	return c.replyBody(seq, "", stats)
+}
+
+// runViewStats sends the statistics that describe the member list. HashiCorp Serf does not know this
+// command.
+func (c *conn) runViewStats(seq uint64) error {
+	return c.replyBody(seq, "", emptyIfNil(c.server.backend.ViewStats()))
 }
 
 func errorText(err error) string {
