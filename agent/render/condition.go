@@ -34,23 +34,27 @@ type publisher struct {
 	timing  timing
 	latest  atomic.Pointer[condition]
 	changed chan struct{} // holds a value while the status may be new
-	drained chan struct{} // holds a value while the lists may be new
+	isDue   chan struct{} // holds a value while a report is due
+	dueAt   time.Time     // when publish last made a report due
 }
 
 func newPublisher(file string, t timing) *publisher {
-	p := &publisher{file: file, timing: t, changed: make(chan struct{}, 1), drained: make(chan struct{}, 1)}
+	p := &publisher{file: file, timing: t, changed: make(chan struct{}, 1), isDue: make(chan struct{}, 1)}
 	p.publish(condition{at: time.Now()})
 	return p
 }
 
-// publish never blocks.
+// publish never blocks. Only the loop calls it.
 func (p *publisher) publish(c condition) {
 	old := p.latest.Swap(&c)
 	if old == nil || old.status != c.status {
 		notify(p.changed)
 	}
-	if old != nil && !maps.EqualFunc(old.lists, c.lists, hasSameDrains) {
-		notify(p.drained)
+	// The regular report follows a step, so that an idle process wakes only once for both.
+	isRegular := c.at.Sub(p.dueAt) >= p.timing.poll-p.timing.tick
+	if old != nil && (isRegular || !maps.EqualFunc(old.lists, c.lists, hasSameDrains)) {
+		p.dueAt = c.at
+		notify(p.isDue)
 	}
 }
 
@@ -72,12 +76,11 @@ func (p *publisher) current() (c condition, isHung bool) {
 // hangs. It returns when ctx ends.
 func (p *publisher) serveStatus(ctx context.Context, setStatus func(string), w io.Writer) {
 	log := &reporter{w: w, remind: p.timing.remind, problems: map[string]*problem{}}
-	ticker := time.NewTicker(p.timing.poll)
-	defer ticker.Stop()
 	for last := ""; ; {
+		untilHung := p.timing.hung - time.Since(p.latest.Load().at)
 		select {
 		case <-p.changed:
-		case <-ticker.C:
+		case <-time.After(max(p.timing.poll, untilHung)):
 		case <-ctx.Done():
 			return
 		}
@@ -130,8 +133,8 @@ func (p *publisher) report(ctx context.Context, client *rpc.Client) error {
 			return err
 		}
 		select {
-		case <-time.After(p.timing.poll):
-		case <-p.drained:
+		case <-time.After(p.timing.poll + p.timing.tick): // the loop may hang
+		case <-p.isDue:
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"sync"
 	"time"
@@ -33,7 +32,11 @@ func newExecutor() *executor { return &executor{results: make(chan execution)} }
 
 // follow starts an execution, unless one is in progress or the last one had the same arguments.
 func (e *executor) follow(ctx context.Context, l *layout, input lists) {
-	if e.isBusy() || (l == e.last.layout && maps.EqualFunc(input, e.last.input, list.equal)) {
+	if e.isBusy() {
+		return
+	}
+	if l == e.last.layout && input.equal(e.last.input) {
+		e.last.input = input // the next comparison with it is quick
 		return
 	}
 	e.last, e.began = execution{layout: l, input: input}, time.Now()

@@ -35,6 +35,10 @@ type keeper struct {
 	// lists.
 	candidate *layout
 
+	decidedAt   time.Time // the latest time in the state
+	steadyUntil time.Time // before it, a reading with the same content needs no decision
+	skippedAt   time.Time // of the last such reading
+
 	reading    reading // the latest
 	input      lists   // the latest
 	isOutdated bool    // the rule has new input
@@ -76,11 +80,9 @@ func (k *keeper) run(ctx context.Context, s *source) error {
 		reapOrphans()
 		group.Go(func() { k.reloader.serve(ctx) })
 	}
-	ticker := time.NewTicker(k.timing.tick)
-	defer ticker.Stop()
 	for ctx.Err() == nil && !k.reading.isRefused {
 		k.step(ctx, time.Now())
-		k.await(ctx, ticker.C)
+		k.await(ctx, time.After(k.stepDelay(time.Now())))
 	}
 	stop()
 	k.save(time.Now())
@@ -117,6 +119,17 @@ func (k *keeper) load() {
 	}
 }
 
+// stepDelay returns how long the next step can wait for input. Waking the process costs more than
+// the step, so a loop without work waits until its next reading is overdue.
+func (k *keeper) stepDelay(now time.Time) time.Duration {
+	t, isWritten := k.timing, k.page != nil && k.page == k.output.current && k.output.err == nil
+	isChecking := len(k.checker.running) > 0 // their results wait for the next step
+	if !isWritten || isChecking || k.isOutdated || k.isUnsaved || k.executor.isBusy() {
+		return t.tick
+	}
+	return max(t.tick, min(k.reading.at.Add(t.poll+t.tick).Sub(now), k.output.comparedAt.Add(t.addition).Sub(now)))
+}
+
 // await takes input until the next step is due.
 func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 	for {
@@ -126,8 +139,9 @@ func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 			continue // a thousand results share one step
 		case result := <-k.checker.samples:
 			k.recordSample(result)
-		case k.reading = <-k.readings:
-			k.isOutdated = true
+			k.isOutdated = k.isOutdated || result.failure != nil // see Sampler.IsSteady
+		case r := <-k.readings:
+			k.acceptReading(r)
 		case r := <-k.values.readings:
 			k.acceptValues(r)
 		case e := <-k.executor.results:
@@ -148,6 +162,29 @@ func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 		case <-ctx.Done():
 		}
 		return
+	}
+}
+
+// acceptReading takes the result of a poll. With thousands of members, a decision in each second
+// would cost a hundred times as much as the agent.
+func (k *keeper) acceptReading(r reading) {
+	isRepeated := r.version != 0 && r.version == k.reading.version
+	if isRepeated && !k.isOutdated && r.at.Before(k.steadyUntil) {
+		k.skippedAt = r.at
+	} else {
+		k.isOutdated = true
+	}
+	k.reading = r
+}
+
+// extendState gives the state the times of the readings that needed no decision.
+func (k *keeper) extendState() {
+	if k.skippedAt.After(k.decidedAt) {
+		for _, l := range k.state.Services {
+			l.Extend(k.skippedAt)
+		}
+		k.state.Hosts.Extend(k.skippedAt)
+		k.decidedAt = k.skippedAt
 	}
 }
 
@@ -208,28 +245,16 @@ func (k *keeper) reportReload(r reloadResult) {
 // step does all that is due.
 func (k *keeper) step(ctx context.Context, now time.Time) {
 	select {
-	case k.reading = <-k.readings:
+	case r := <-k.readings:
 		// On a slow disk, the last step may have taken longer than a view is valid. Dropping that
 		// view would change the state, and storing the state would outdate the next view, for ever.
-		k.isOutdated = true
+		k.acceptReading(r)
 	default:
 	}
 	k.expireReading(now)
 	k.followValues(ctx)
 	if k.isOutdated {
-		k.reportAgent()
-		unmatched := k.unmatched
-		d := k.decide(now, k.reading.view, k.layout.usesMembers() || k.candidate.usesMembers())
-		if k.unmatched != unmatched {
-			// The lists may be the same, but accept must renew its advice about -tag.
-			k.executor.last = execution{}
-		}
-		k.checker.follow(ctx, d.targets)
-		k.verdicts.add(d.changes)
-		k.drains.observe(k.reading.view, k.checks)
-		k.input, k.isUnsaved = d.input, k.isUnsaved || len(d.changes) > 0
-		// While a timed check has no result, the time itself is new input.
-		k.isOutdated = slices.ContainsFunc(d.targets, func(t target) bool { return t.isTimed })
+		k.applyRule(ctx, now)
 	}
 	k.checker.startSamples(ctx, now, k.samplers)
 	// Stored servers may have stopped long ago, so the first page waits for their checks.
@@ -252,6 +277,25 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 	if k.hasStarted || isChecking { // "systemctl start" returns with the first status
 		k.publisher.publish(k.condition())
 	}
+}
+
+// applyRule decides about the latest reading.
+func (k *keeper) applyRule(ctx context.Context, now time.Time) {
+	k.reportAgent()
+	k.extendState()
+	unmatched := k.unmatched
+	d := k.decide(now, k.reading.view, k.layout.usesMembers() || k.candidate.usesMembers())
+	k.decidedAt, k.steadyUntil = now, now.Add(d.steadyFor)
+	if k.unmatched != unmatched {
+		// The lists may be the same, but accept must renew its advice about -tag.
+		k.executor.last = execution{}
+	}
+	k.checker.follow(ctx, d.targets)
+	k.verdicts.add(d.changes)
+	k.drains.observe(k.reading.view, k.checks)
+	k.input, k.isUnsaved = d.input, k.isUnsaved || len(d.changes) > 0
+	// While a timed check has no result, the time itself is new input.
+	k.isOutdated = slices.ContainsFunc(d.targets, func(t target) bool { return t.isTimed })
 }
 
 // expireReading drops a view that is too old. After SIGSTOP or a suspend of the host, that says
@@ -282,6 +326,7 @@ func (k *keeper) save(now time.Time) {
 	if isBackingOff {
 		return
 	}
+	k.extendState()
 	err := k.state.save(k.statePath)
 	if usual := statePath(k.options.Out); err == nil && usual != k.statePath {
 		_ = os.Remove(usual) // it usually does not exist
@@ -330,6 +375,7 @@ func (k *keeper) write(now time.Time) {
 	}
 	if p := k.output.delivered; p != nil && (k.state.InFile == nil || !slices.Equal(p.inFile(), k.state.InFile)) {
 		k.state.InFile, k.isUnsaved = append([]string{}, p.inFile()...), true
+		k.isOutdated = true // see lists.markInFile
 	}
 	k.hasStarted = true
 }

@@ -6,7 +6,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/netip"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"text/template"
@@ -14,8 +16,14 @@ import (
 	"serf/agent/internal/serverlist"
 )
 
-// lists is the input of a template, by service.
+// lists is the input of a template, by service. It does not change after its decision.
 type lists map[string]list
+
+// equal does not read the servers if all and other are the same map.
+func (all lists) equal(other lists) bool {
+	isSameMap := reflect.ValueOf(all).UnsafePointer() == reflect.ValueOf(other).UnsafePointer()
+	return isSameMap || maps.EqualFunc(all, other, list.equal)
+}
 
 // markInFile marks the lists that have servers in the file. If one of them no longer exists, it
 // marks none: a service without servers may be meant to replace it, and must not do that yet.
@@ -102,6 +110,8 @@ type page struct {
 	idle, spared map[serverKey]bool
 
 	mayHaveSecret bool // the template may have one, if only in a branch that was not taken
+
+	addrs map[serverKey]netip.AddrPort // the result of addresses; nil before its first call
 }
 
 func newPage(ctx context.Context, input lists) *page {

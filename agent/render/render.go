@@ -169,6 +169,8 @@ type decision struct {
 	input   lists
 	targets []target // the servers to check
 	changes []change
+	// steadyFor is the shortest serverlist.Result.SteadyFor, or 0 if a sampler needs the next view.
+	steadyFor time.Duration
 }
 
 // change is a change in one of the lists.
@@ -179,8 +181,9 @@ type change struct {
 
 // decide applies the rule.
 func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) decision {
-	d := decision{input: lists{}}
+	d := decision{input: lists{}, steadyFor: serverlist.ForgetAfter}
 	addChanges := func(key string, result serverlist.Result) {
+		d.steadyFor = min(d.steadyFor, result.SteadyFor)
 		for _, c := range result.Changes {
 			d.changes = append(d.changes, change{key, c})
 		}
@@ -206,6 +209,9 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 			result.Samples = nil
 		}
 		r.followSamples(now, name, result.Samples, v.Self)
+		if v.Unanswered || !r.samplers[name].IsSteady() {
+			d.steadyFor = 0 // IsCheckWrong may change, and with it the view of this list
+		}
 	}
 	if withMembers {
 		result := r.state.Hosts.Update(now, v)

@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -28,6 +30,10 @@ type source struct {
 	filters     map[string]*regexp.Regexp // by tag
 	client      *rpc.Client               // nil: not connected
 	connections int
+
+	last          reading   // of the last poll that has succeeded
+	askedAt       time.Time // when that poll began
+	before, after summary   // the members of last were read between them
 }
 
 // reading is the result of one poll.
@@ -41,7 +47,17 @@ type reading struct {
 	isRefused bool
 	// isRated reports that the agent rates its view. HashiCorp Serf does not, and logs an error for
 	// each command that it lacks.
-	isRated bool
+	isRated   bool
+	isAwaited bool // see isAwaited
+	// version is the same for two readings only if they have the same content. It is 0 without a view.
+	version int
+}
+
+func (r reading) hasContentOf(other reading) bool {
+	a, b := r.view, other.view
+	a.Members, b.Members = nil, nil
+	return reflect.DeepEqual(a, b) && fmt.Sprint(r.err) == fmt.Sprint(other.err) &&
+		slices.EqualFunc(r.view.Members, other.view.Members, serverlist.Member.Equal)
 }
 
 func newSource(o Options) (*source, error) {
@@ -59,13 +75,13 @@ func newSource(o Options) (*source, error) {
 // follow polls until ctx ends. readings has room for one value, and always gets the latest: the
 // polls must go on while a slow disk blocks their receiver.
 //
-// The command reads the members each second, and more often during a release that waits for it.
+// The command polls each second, and more often during a release that waits for it.
 func (s *source) follow(ctx context.Context, t timing, readings chan reading) {
 	var deployAt time.Time
 	for last, interval := time.Now(), t.poll; sleep(ctx, interval-time.Since(last)); {
 		last = time.Now()
 		r := s.poll(ctx)
-		if isAwaited(r.view) {
+		if r.isAwaited {
 			deployAt = last
 		}
 		interval = t.poll
@@ -116,39 +132,122 @@ func (s *source) read(ctx context.Context) (r reading, err error) {
 		}
 		s.connections++
 	}
-	// The agent can join or lose its cluster between two requests, so the view is rated twice.
-	before, err := s.client.Stats(ctx)
+	askedAt := time.Now()
+	before, err := s.readSummary(ctx)
 	if err != nil {
 		return r, err
+	}
+	if s.isCurrent(before) {
+		s.askedAt = askedAt
+		return s.last, nil
 	}
 	members, err := s.client.Members(ctx)
 	if err != nil {
 		return r, err
 	}
-	after, err := s.client.Stats(ctx)
+	// The agent can join or lose its cluster between two requests, so the view is rated twice.
+	after, err := s.readSummary(ctx)
 	if err != nil {
 		return r, err
 	}
-	for _, state := range []string{before["view"]["state"], after["view"]["state"]} {
-		if state != "" && state != agent.ViewJoined.String() { // HashiCorp Serf has no state
+	r = s.newReading(before, members, after)
+	if r.isRated {
+		if err := s.markForced(ctx, r.view.Members); err != nil {
+			return r, err
+		}
+	}
+	r.version = s.last.version
+	if !r.hasContentOf(s.last) {
+		r.version++
+	}
+	s.last, s.before, s.after, s.askedAt = r, before, after, askedAt
+	return r, nil
+}
+
+// summary is what a reading takes from the statistics of the agent.
+type summary struct {
+	connection   int
+	generation   string // of the members; empty if the agent does not report it
+	name, state  string // HashiCorp Serf has no state
+	isUnanswered bool
+	suspects     map[string]string // never nil
+}
+
+func (s *source) readSummary(ctx context.Context) (summary, error) {
+	read := s.client.Stats
+	if s.after.connection == s.connections && s.after.generation != "" {
+		read = s.client.ViewStats // Stats includes a verdict about all members
+	}
+	stats, err := read(ctx)
+	score, _ := strconv.Atoi(stats["serf"]["health_score"]) // 0 if the agent has none
+	return summary{
+		connection: s.connections, generation: stats["view"]["generation"], name: stats["agent"]["name"],
+		state: stats["view"]["state"], isUnanswered: score > 0, suspects: maps.Collect(maps.All(stats["suspects"])),
+	}, err
+}
+
+// isCurrent reports whether s.last is still what the agent would send. A summary includes the
+// connection, because an agent that has restarted uses the same generations again.
+func (s *source) isCurrent(now summary) bool {
+	return now.generation != "" && reflect.DeepEqual(now, s.before) && reflect.DeepEqual(now, s.after)
+}
+
+func (s *source) newReading(before summary, members []rpc.Member, after summary) (r reading) {
+	for _, state := range []string{before.state, after.state} {
+		if state != "" && state != agent.ViewJoined.String() {
 			r.err = fmt.Errorf("the view of the agent is doubtful (%s); run serf doctor", journal.QuoteUnprintable(state))
 		}
 	}
-	r.view = serverlist.View{Trusted: r.err == nil, Self: after["agent"]["name"], Connection: s.connections}
-	r.isRated = after["view"]["state"] != ""
-	score, _ := strconv.Atoi(after["serf"]["health_score"]) // 0 if the agent has none
-	r.view.Unanswered = score > 0
-	r.view.Members = make([]serverlist.Member, len(members))
+	r.isRated = after.state != ""
+	r.view = serverlist.View{
+		Trusted: r.err == nil, Unanswered: after.isUnanswered, Self: after.name, Connection: after.connection,
+		Members: make([]serverlist.Member, len(members)),
+	}
 	for i, m := range members {
 		ip, _ := netip.AddrFromSlice(m.Addr) // the rule ignores an invalid address
 		// The agent may report the failure between two requests. The check must not stop then.
-		isSuspect := before["suspects"][m.Name] != "" || after["suspects"][m.Name] != ""
+		isSuspect := before.suspects[m.Name] != "" || after.suspects[m.Name] != ""
 		r.view.Members[i] = serverlist.Member{
 			Name: m.Name, Addr: netip.AddrPortFrom(ip.Unmap(), m.Port), Status: m.Status,
 			Suspect: isSuspect, Tags: m.Tags, Excluded: !s.selects(m.Tags),
 		}
 	}
-	return r, nil
+	r.isAwaited = isAwaited(r.view)
+	return r
+}
+
+// markForced sets WasForced of the members. "serf force-leave" can follow a failure before the next
+// poll, and the member would look like one that restarts.
+func (s *source) markForced(ctx context.Context, members []serverlist.Member) error {
+	hadFailed := map[string]bool{} // for the members that were not alive in the last poll
+	for _, m := range s.last.view.Members {
+		if m.Status != "alive" {
+			hadFailed[m.Name] = m.Status == "failed" || m.WasForced
+		}
+	}
+	newlyLeft := map[string]*serverlist.Member{}
+	for i := range members {
+		m := &members[i]
+		if m.Status != "left" {
+			continue
+		}
+		wasForced, isKnown := hadFailed[m.Name]
+		m.WasForced = wasForced
+		if !isKnown {
+			newlyLeft[m.Name] = m
+		}
+	}
+	if len(newlyLeft) == 0 || s.askedAt.IsZero() {
+		return nil
+	}
+	failures, err := s.client.Failures(ctx)
+	for _, f := range failures {
+		// After an earlier failure, the member has returned, because the last poll found it alive.
+		if m := newlyLeft[f.Member]; m != nil && f.Time.After(s.askedAt) {
+			m.WasForced = true
+		}
+	}
+	return err
 }
 
 func (s *source) selects(tags map[string]string) bool {

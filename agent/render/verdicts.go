@@ -94,13 +94,16 @@ func (p *page) addresses() map[serverKey]netip.AddrPort {
 	if p == nil {
 		return nil
 	}
-	all := map[serverKey]netip.AddrPort{}
+	if p.addrs != nil {
+		return p.addrs // each step needs them during a deploy
+	}
+	p.addrs = map[serverKey]netip.AddrPort{}
 	for key, servers := range p.given {
 		for _, s := range servers {
-			all[serverKey{key, s.Name}] = s.Addr
+			p.addrs[serverKey{key, s.Name}] = s.Addr
 		}
 	}
-	return all
+	return p.addrs
 }
 
 // knows reports whether the rule still has an entry for a server.

@@ -20,6 +20,8 @@ type Hosts struct {
 	Known map[string]host
 	// Self is the name of the local member in the last view that had one.
 	Self string `json:",omitempty"`
+
+	updatedAt time.Time
 }
 
 type host struct {
@@ -62,13 +64,14 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 	}
 	objections := make(map[string]string, len(v.Members))
 	occupied := make(map[netip.AddrPort]bool, len(v.Members))
-	isAliveAt, hasLeft := make(map[netip.Addr]bool, len(v.Members)), make(map[string]bool)
+	isAliveAt, isForced := make(map[netip.Addr]bool, len(v.Members)), map[string]bool{}
+	hasLeft := map[string]bool{}
 	for _, m := range v.Members {
 		occupied[m.Addr] = true
 		if m.isAlive() {
 			isAliveAt[m.Addr.Addr()] = true
 		} else if m.hasLeft() && !m.Excluded {
-			hasLeft[m.Name] = true
+			hasLeft[m.Name], isForced[m.Name] = true, m.WasForced
 		}
 		objections[m.Name] = objectionTo(m)
 		if objections[m.Name] == "" {
@@ -83,7 +86,8 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		// host, or take the name of a host that is only cut off.
 		isStillFailed := now.Sub(known.FailedAt) < ReserveAfter && !occupied[known.Addr]
 		// A failed member that leaves was forced to, and is not restarting.
-		mayRestart := known.FailedAt.IsZero() && now.Sub(known.Seen) < RestartWithin && !isAliveAt[known.Addr.Addr()]
+		hasFailed := !known.FailedAt.IsZero() || isForced[name]
+		mayRestart := !hasFailed && now.Sub(known.Seen) < RestartWithin && !isAliveAt[known.Addr.Addr()]
 		// An agent that has restarted does not learn of the members that had left before.
 		mayReturn := !wasPruned && (isStillFailed || mayRestart || v.mayBeJoining(now, known.Seen))
 		if !isInView && !mayReturn {
@@ -96,6 +100,10 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		delete(h.Known, name)
 		result.Changes = append(result.Changes, Change{known.Server, false, objection})
 	}
+	if len(result.Changes) == 0 && now.After(h.updatedAt) {
+		result.SteadyFor = h.steadyFor(now)
+	}
+	h.updatedAt = now
 	return result
 }
 

@@ -18,6 +18,8 @@ func TestHosts(t *testing.T) {
 		},
 		"left and pruned":   {{view: "a,left b c", want: "a b c"}, {view: "b c", want: "b c"}},
 		"failed, then left": {{view: "a,failed b c", want: "a b c"}, {view: "a,left b c", want: "b c"}},
+		"unseen failure":    {{view: "a,forced b c", want: "b c"}},
+		"forced in a doubt": {{view: "doubtful a,forced b c", want: "a b c"}, {view: "a,forced b c", want: "b c"}},
 		"address is reused": {{view: "a,left b c d,@a", want: "b c d"}},
 		"all pruned":        {{view: "", want: ""}},
 		"doubts only add":   {{view: "doubtful a,left d", want: "a b c d"}, {view: "away", after: ReserveAfter, want: "a b c d"}},

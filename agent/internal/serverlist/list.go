@@ -34,6 +34,8 @@ type List struct {
 	timed    []*entry // those with a stopwatch
 	pace     pace
 	usedAt   time.Time // see entry.usedAt
+
+	updatedAt time.Time
 }
 
 // Valid reports whether a decoded list can be used.
@@ -65,6 +67,7 @@ func (l *List) Record(now time.Time, name string, addr netip.AddrPort, failure e
 // Update applies the rule to a view. It may be called again with the same view.
 func (l *List) Update(now time.Time, v View) Result {
 	l.Ready = l.Ready || v.Trusted
+	previous := l.Last
 	ignored := l.observe(now, v)
 	timed := l.markBusy(now)
 	result, decisions := l.decide(now)
@@ -78,6 +81,10 @@ func (l *List) Update(now time.Time, v View) Result {
 	}
 	result.Samples = l.samples(result.Listed, v.Self)
 	result.Changes = l.changes(append(decisions, ignored...))
+	if l.isRepeated(now, previous, result) {
+		result.SteadyFor = l.steadyFor(now)
+	}
+	l.updatedAt = now
 	return result
 }
 

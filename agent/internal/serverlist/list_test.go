@@ -65,6 +65,8 @@ func parseView(text string) View {
 				m.Excluded = true
 			case part == "suspect":
 				m.Suspect = true
+			case part == "forced":
+				m.Status, m.WasForced = "left", true
 			case part == "self":
 				v.Self = m.Name
 			default:

@@ -158,14 +158,20 @@ func (s *Sampler) IsCheckWrong() bool { return s.isCheckWrong }
 // others and all of them were [Unreached]. Otherwise it returns "". Other failures do not count,
 // because a server may deny its health path to other hosts, and still serve their requests.
 func (s *Sampler) OnlyReached() string {
-	rest := slices.DeleteFunc(slices.Clone(s.samples), func(e *sample) bool {
-		_, isUnreached := errors.AsType[Unreached](e.failure)
-		return isUnreached
-	})
-	if len(s.samples) < 2 || len(rest) != 1 || !rest[0].hasResult {
+	var reached *sample
+	for _, e := range s.samples {
+		if _, isUnreached := errors.AsType[Unreached](e.failure); isUnreached {
+			continue
+		}
+		if reached != nil {
+			return ""
+		}
+		reached = e
+	}
+	if len(s.samples) < 2 || reached == nil || !reached.hasResult {
 		return ""
 	}
-	return rest[0].name
+	return reached.name
 }
 
 // Failures returns the servers that have failed failuresToWarn attempts in a row.

@@ -4,7 +4,8 @@
 // Start with [List]. Pass each view to [List.Update], check the servers in [Result.Check], and pass
 // the results to [List.Record]. [Hosts] is the simpler rule for members without a service.
 // The checks in [Result.Time] go to [List.RecordTime], and keep servers that are only busy.
-// [Sampler] finds a check that fails for servers that work.
+// [Sampler] finds a check that fails for servers that work. [Result.SteadyFor] saves the updates
+// while nothing changes; a rule that depends on the time must be added to steady.go.
 //
 // List and Hosts can be stored as JSON. Their unexported fields are valid only within one process.
 //
@@ -33,6 +34,7 @@
 package serverlist
 
 import (
+	"maps"
 	"net/netip"
 	"time"
 )
@@ -75,10 +77,19 @@ type Member struct {
 	Status string
 	// Suspect reports that an alive member has missed a probe, and may soon count as failed.
 	Suspect bool
+	// WasForced reports that the member has failed, and was then forced to leave. No view may have
+	// shown the failure.
+	WasForced bool
 	// Tags must not change later, because lists keep the map.
 	Tags map[string]string
 	// Excluded reports that the user has not selected the member. It still occupies its address.
 	Excluded bool
+}
+
+// Equal reports whether all fields are equal.
+func (m Member) Equal(other Member) bool {
+	return m.Name == other.Name && m.Addr == other.Addr && m.Status == other.Status && m.Suspect == other.Suspect &&
+		m.WasForced == other.WasForced && m.Excluded == other.Excluded && maps.Equal(m.Tags, other.Tags)
 }
 
 func (m Member) isAlive() bool   { return m.Status == "alive" }
@@ -124,4 +135,7 @@ type Result struct {
 	// Samples are the announced servers, for a [Sampler].
 	Samples []Server
 	Changes []Change
+	// SteadyFor is how long further updates with the same view would give this result, unless
+	// [List.Record] reports a change. The caller can omit them, but must then call Extend.
+	SteadyFor time.Duration
 }
