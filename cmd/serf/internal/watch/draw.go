@@ -43,12 +43,11 @@ func (s *state) draw(window size, now time.Time) []line {
 	if window.height >= footerHeight {
 		free--
 	}
-	members := s.needAttention()
-	lines = append(lines, s.body(members, size{window.width, max(free, 0)}, now)...)
+	lines = append(lines, s.body(s.census().needAttention, size{window.width, max(free, 0)}, now)...)
 	if window.height >= footerHeight {
 		lines = append(lines, make([]line, window.height-1-len(lines))...)
 		footer := s.footer
-		if slices.ContainsFunc(members, func(m *member) bool { return condition(m.Member) == "down" }) {
+		if s.census().count["down"] > 0 {
 			footer += " · serf info on its host shows why a service is down"
 		}
 		lines = append(lines, line{{footer, faint}})
@@ -79,8 +78,7 @@ func (s *state) doubt(now time.Time) string {
 
 // body returns the members that need attention, a rule and the latest changes.
 func (s *state) body(members []*member, space size, now time.Time) []line {
-	changes := s.all()
-	slices.Reverse(changes)
+	changes := s.latestChanges()
 	if len(members)+len(changes) == 0 && space.height > 0 {
 		return []line{{{"No changes since " + clock(s.started), faint}}}
 	}
@@ -110,15 +108,7 @@ var statusStyles = map[string]style{"failed": red, "down": yellow, "leaving": ye
 // header returns the number of members for each status, followed by the agent, its health and the
 // time, as far as they fit.
 func (s *state) header(width int) line {
-	count := make(map[string]int)
-	for _, m := range s.members {
-		if s.filter.match(m.Member) {
-			count[m.Status]++
-			if c := condition(m.Member); c != m.Status {
-				count[c]++
-			}
-		}
-	}
+	count := s.census().count
 	left := line{{fmt.Sprintf("%d alive", count["alive"]), bold}}
 	for _, status := range statuses {
 		if n := count[status]; n > 0 {
@@ -143,20 +133,39 @@ func (s *state) header(width int) line {
 	return left
 }
 
-// needAttention returns the selected members that are not alive or have a service that is down, the
-// most urgent condition and the latest change first.
-func (s *state) needAttention() []*member {
-	var list []*member
+// census is what the view needs from all selected members.
+type census struct {
+	count map[string]int // by status, and by the state of an outage
+	// needAttention has the members that are not alive or have a service that is down, the most
+	// urgent condition and the latest change first.
+	needAttention []*member
+}
+
+// census reads the members only after a change, because there may be thousands.
+func (s *state) census() *census {
+	if s.counted != nil {
+		return s.counted
+	}
+	c := &census{count: make(map[string]int)}
 	for _, m := range s.members {
-		if condition(m.Member) != "alive" && s.filter.match(m.Member) {
-			list = append(list, &m)
+		if !s.filter.match(m.Member) {
+			continue
+		}
+		c.count[m.Status]++
+		state := condition(m.Member)
+		if state != m.Status {
+			c.count[state]++
+		}
+		if state != "alive" {
+			c.needAttention = append(c.needAttention, new(m))
 		}
 	}
-	slices.SortFunc(list, func(a, b *member) int {
+	slices.SortFunc(c.needAttention, func(a, b *member) int {
 		return cmp.Or(cmp.Compare(slices.Index(statuses, condition(a.Member)), slices.Index(statuses, condition(b.Member))),
 			b.since.Compare(a.since), cmp.Compare(a.Name, b.Name))
 	})
-	return list
+	s.counted = c
+	return c
 }
 
 // memberLines returns a table of members. If there are too many, the last line has the number of

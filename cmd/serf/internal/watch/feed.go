@@ -32,13 +32,15 @@ type feed struct {
 type session struct {
 	client  *rpc.Client
 	streams []*rpc.Stream
-	causes  causes
 	reply   snapshot
+	// generation is what the agent reported before it sent its last members. It is valid only for
+	// this connection, because an agent that has restarted uses the same generations again.
+	generation string
 }
 
 // newSession asks the agent for everything that the view needs. After an error it closes client.
-func newSession(ctx context.Context, client *rpc.Client, o Options) (*session, error) {
-	s := &session{client: client, causes: causes{connect: o.Connect}}
+func newSession(ctx context.Context, client *rpc.Client) (*session, error) {
+	s := &session{client: client}
 	err := s.subscribe(ctx)
 	if err == nil {
 		s.reply, err = s.load(ctx)
@@ -65,14 +67,25 @@ func (s *session) subscribe(ctx context.Context) error {
 	return nil
 }
 
+// load returns what the agent knows now. It omits the members if they are those of the last call.
 func (s *session) load(ctx context.Context) (n snapshot, err error) {
-	if n.members, err = s.client.Members(ctx); err != nil {
-		return n, err
-	}
-	if n.failures, err = s.causes.load(ctx, s.client, n.members); err != nil {
-		return n, err
-	}
 	stats, err := s.client.Stats(ctx)
+	if err != nil {
+		return n, err
+	}
+	generation := stats["view"]["generation"] // HashiCorp Serf has none
+	n.isUnchanged = generation != "" && generation == s.generation
+	if !n.isUnchanged {
+		if n.members, err = s.client.Members(ctx); err != nil {
+			return n, err
+		}
+		if n.failures, err = loadCauses(ctx, s.client, stats, n.members); err != nil {
+			return n, err
+		}
+		s.generation = generation
+		// The rating must not be older than the failures that an isolation has caused.
+		stats, err = s.client.Stats(ctx)
+	}
 	n.at, n.agent, n.health = time.Now(), stats["agent"]["name"], stats["serf"]["health_score"]
 	n.quality = stats["view"]["state"]
 	n.verdict = verdict{stats["view"]["verdict"], stats["view"]["verdict_text"]}
@@ -110,7 +123,7 @@ func (f *feed) reconnect(ctx context.Context, err error) *session {
 		var client *rpc.Client
 		if client, err = f.Connect(ctx); err == nil {
 			var s *session
-			if s, err = newSession(ctx, client, f.Options); err == nil {
+			if s, err = newSession(ctx, client); err == nil {
 				return s
 			}
 		}

@@ -12,8 +12,39 @@ import (
 	"serf/cmd/serf/internal/display"
 )
 
-// drawInterval is the time between two changes of the screen.
-const drawInterval = 500 * time.Millisecond
+const (
+	// drawInterval is the shortest time between two changes of the screen.
+	drawInterval = 500 * time.Millisecond
+	// idleInterval is the longest. It is longer than the default interval of the polls, so that an
+	// idle view wakes only for those.
+	idleInterval = 1100 * time.Millisecond
+)
+
+// pacer decides when to draw.
+type pacer struct {
+	timer     *time.Timer
+	drawnAt   time.Time
+	isPending bool // the timer is set for an update
+}
+
+// noteDraw sets the timer for the ages in the view, which change without an update.
+func (p *pacer) noteDraw() {
+	p.drawnAt, p.isPending = time.Now(), false
+	p.timer.Reset(idleInterval)
+}
+
+// noteUpdate reports whether to draw immediately, and otherwise sets the timer. Only a snapshot is
+// drawn immediately, because other updates usually have more to follow.
+func (p *pacer) noteUpdate(isSnapshot bool) (isDue bool) {
+	if isSnapshot && time.Since(p.drawnAt) >= drawInterval {
+		return true
+	}
+	if !p.isPending {
+		p.isPending = true
+		p.timer.Reset(drawInterval)
+	}
+	return false
+}
 
 // SignalError is a signal that ended the view.
 type SignalError struct{ Signal os.Signal }
@@ -40,9 +71,10 @@ func Screen(ctx context.Context, client *rpc.Client, t *Terminal, o Options) err
 
 // show draws the state and handles keys and signals.
 func (v *view) show(ctx context.Context, t *Terminal) error {
-	ticker := time.NewTicker(drawInterval)
-	defer ticker.Stop()
+	pace := pacer{timer: time.NewTimer(idleInterval)}
+	defer pace.timer.Stop()
 	draw := func() error {
+		pace.noteDraw()
 		window := t.size()
 		return t.draw(window, v.state.draw(window, time.Now()))
 	}
@@ -50,12 +82,16 @@ func (v *view) show(ctx context.Context, t *Terminal) error {
 	for err == nil {
 		select {
 		case update := <-v.feed.updates:
+			polledAt := v.state.at
 			update(&v.state)
+			if pace.noteUpdate(!v.state.at.Equal(polledAt)) {
+				err = draw()
+			}
 		case err := <-v.feed.rejected:
 			return err
 		case <-ctx.Done():
 			return nil
-		case <-ticker.C:
+		case <-pace.timer.C:
 			err = draw()
 		case key := <-t.keys:
 			switch key {

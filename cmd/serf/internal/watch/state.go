@@ -26,10 +26,12 @@ type state struct {
 	at       time.Time                // of the latest snapshot
 	asked    time.Time                // when the next one was requested; zero before that
 	members  map[string]member        // all members by name; nil before the first snapshot
+	counted  *census                  // of members; whatever changes them sets it to nil
 	failures map[string]agent.Failure // of the latest snapshot
 	started  time.Time                // of the first snapshot
 	history  []record                 // changes before the start, oldest first
 	changes  []change                 // changes since the start, oldest first
+	latest   []change                 // the result of latestChanges; nil after a change
 	lost     string                   // why there is no connection; empty if there is one
 }
 
@@ -50,6 +52,7 @@ type snapshot struct {
 	agent, health string
 	quality       string
 	verdict       verdict
+	isUnchanged   bool // members and failures are omitted, because they are those of the last snapshot
 }
 
 // verdict is the agent's answer to whether all is well. It is empty if the agent has none, as with
@@ -128,9 +131,13 @@ func (s *state) update(n snapshot) {
 		s.lost = ""
 		s.add(record{at: n.at, kind: "connected", name: s.addr})
 	}
-	s.at, s.agent, s.health, s.failures = n.at, n.agent, n.health, n.failures
+	s.at, s.agent, s.health = n.at, n.agent, n.health
 	s.quality, s.verdict, s.asked = n.quality, n.verdict, time.Time{}
+	if n.isUnchanged {
+		return
+	}
 	previous := s.members
+	s.failures, s.counted = n.failures, nil
 	s.members = make(map[string]member, len(n.members))
 	if previous == nil {
 		s.started = n.at
@@ -201,7 +208,7 @@ func (s *state) disconnected(at time.Time, why string) {
 }
 
 func (s *state) add(r record) {
-	s.changes = appendChange(s.changes, r)
+	s.changes, s.latest = appendChange(s.changes, r), nil
 	if s.report != nil {
 		s.report(r)
 	}
@@ -209,7 +216,7 @@ func (s *state) add(r record) {
 
 // remember replaces the changes before the start, which the log of the agent contains.
 func (s *state) remember(history []record) {
-	s.history = nil
+	s.history, s.counted, s.latest = nil, nil, nil
 	for _, r := range history {
 		m, known := s.members[r.name]
 		if r.ofMember() && len(s.filter) > 0 && !(known && s.filter.match(m.Member)) {
@@ -238,6 +245,16 @@ func (s *state) all() []change {
 		}
 	}
 	return append(list, s.changes...)
+}
+
+// latestChanges is like all, but begins with the latest change. It reads the history only after a
+// change, because that has hundreds of records in a large cluster.
+func (s *state) latestChanges() []change {
+	if s.latest == nil {
+		s.latest = s.all()
+		slices.Reverse(s.latest)
+	}
+	return s.latest
 }
 
 // repeats reports whether r is also in s.changes. The log has whole seconds, so that the changes in

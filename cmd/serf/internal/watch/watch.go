@@ -23,7 +23,7 @@ type Options struct {
 	Connect func(context.Context) (*rpc.Client, error)
 	// Addr is the address of the agent.
 	Addr string
-	// Interval is the time between two requests for the members.
+	// Interval is the time between two polls.
 	Interval time.Duration
 	// Tags are the filters of "serf members -tag".
 	Tags map[string]string
@@ -42,7 +42,7 @@ func newView(ctx context.Context, client *rpc.Client, o Options) (*view, error) 
 		_ = client.Close()
 		return nil, err
 	}
-	first, err := newSession(ctx, client, o)
+	first, err := newSession(ctx, client)
 	if err != nil {
 		return nil, err
 	}
