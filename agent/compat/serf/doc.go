@@ -14,5 +14,5 @@
 //
 // The methods of [Serf] are safe for concurrent use, also in the goroutine that reads
 // [Config.EventCh]. The member never waits for that goroutine. Members, events and responses are
-// copies, which the program may modify.
+// copies, which the program may modify. For what the results of Members share, see [Serf.Members].
 package serf

@@ -33,6 +33,7 @@ func rpcCalls() []call {
 			_, _, err := c.rpc.Coordinate(ctx, c.probed)
 			return err
 		}},
+		{"RPC view-stats", 0, func(c *client) error { return errorOf(c.rpc.ViewStats(ctx)) }},
 		{"RPC failures", 0, func(c *client) error { return errorOf(c.rpc.Failures(ctx)) }},
 		{"RPC recent-events", 0, func(c *client) error { return errorOf(c.rpc.RecentEvents(ctx)) }},
 		{"RPC stream and RPC stop", shared, func(c *client) error {

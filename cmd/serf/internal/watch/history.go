@@ -150,6 +150,10 @@ var loggedKinds = map[string]string{
 
 // parseChange returns the change that the text of a log line describes.
 func parseChange(text string) (r record, ok bool) {
+	// After a flood of events, the agent adds the number of lines that it has suppressed.
+	if rest, isCounted := strings.CutSuffix(text, " similar lines suppressed)"); isCounted {
+		text, _, _ = strings.CutLast(rest, " (")
+	}
 	if name, ok := strings.CutPrefix(text, "agent: Received event: user-event: "); ok {
 		return record{kind: "user", name: unquote(name)}, true
 	}

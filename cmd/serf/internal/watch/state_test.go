@@ -90,7 +90,7 @@ func TestManyChangesAreOneLine(t *testing.T) {
 const log = `2026/03/14 03:00:00 [INFO] agent: Serf agent starting
 2026/03/14 03:00:01 [INFO] serf: EventMemberJoin: web1 10.0.0.5
 2026/03/14 03:00:02 [INFO] serf: EventMemberJoin: "a\nb" fd00::1
-2026/03/14 03:01:00 [INFO] agent: Received event: user-event: deploy
+2026/03/14 03:01:00 [INFO] agent: Received event: user-event: deploy (12 similar lines suppressed)
 2026/03/14 03:02:00 [WARN] memberlist: EventMemberJoin: forged 10.0.0.5
 2026/03/14 03:03:00 [INFO] serf: EventMemberUpdate: web1
 2026/03/14 03:03:30 [INFO] serf: EventMemberFailed: web1 10.0.0.5
