@@ -7,9 +7,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"serf/agent/internal/hostaddr"
 	"serf/agent/internal/netaddr"
-	"serf/agent/internal/snapfile"
+	"serf/agent/shared/hostaddr"
+	"serf/agent/shared/snapfile"
 	"serf/transport"
 )
 

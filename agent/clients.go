@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"serf/agent/internal/keyop"
-	"serf/agent/internal/views"
 	"serf/eventbus"
 	"serf/membership"
 )
@@ -87,7 +86,7 @@ func (a *Agent) repeatForceLeave(node string, prune bool) {
 	}
 	// An error is covered by the warning of ForceLeave.
 	_, _ = a.do(a.ctx, command{run: func(l *loop, now time.Time) error {
-		if views.IsPresent(views.Find(l.cluster.View(), node)) {
+		if membership.IsPresent(membership.FindMember(l.cluster.View(), node)) {
 			return nil // a new host may have taken the name meanwhile
 		}
 		l.token++ // no command waits for it

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"serf/agent/file"
+	"serf/agent/shared/file"
 	"serf/sim/testutil"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"serf/agent/internal/keystore"
+	"serf/agent/shared/keystore"
 	"serf/eventbus"
 	"serf/sim/testutil"
 	"serf/transport/envelope"

@@ -12,7 +12,6 @@ import (
 
 	"serf/agent/internal/app"
 	"serf/agent/internal/link"
-	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -114,7 +113,7 @@ func sendError(err error) error {
 // ignoresMessages reports whether a member that has just closed the stream of a message is still
 // running, and has no digests. HashiCorp Serf cannot reject a message in another way.
 func (a *Agent) ignoresMessages(ctx context.Context, member string) bool {
-	m := views.Find(a.View(), member)
+	m := membership.FindMember(a.View(), member)
 	if m == nil {
 		return false
 	}

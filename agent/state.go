@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"serf/agent/internal/app"
-	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/membership"
 )
@@ -80,7 +79,7 @@ func (l *loop) repairState(now time.Time) {
 	if !ok {
 		return
 	}
-	m := views.Find(l.cluster.View(), name)
+	m := membership.FindMember(l.cluster.View(), name)
 	if m == nil || m.Status == StatusLeft {
 		return
 	}

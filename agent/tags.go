@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"serf/agent/file"
 	"serf/agent/internal/logtext"
 	"serf/agent/journal"
+	"serf/agent/shared/file"
 	"serf/membership"
 )
 

@@ -1,6 +1,6 @@
 package eventbus
 
-import "serf/membership/lamport"
+import "serf/eventbus/lamport"
 
 // timeline is the Lamport clock of user events or queries, with the times for which the local
 // member accepts them.

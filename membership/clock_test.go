@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/eventbus/lamport"
 	"serf/membership/internal/delivery"
 	"serf/membership/internal/roster"
-	"serf/membership/lamport"
 	"serf/membership/snapshot"
 	"serf/sim/testutil/membertest"
 	"serf/swim"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/eventbus/lamport"
 	"serf/membership"
-	"serf/membership/lamport"
 	"serf/membership/snapshot"
 	"serf/swim"
 	"serf/swim/msgpack"

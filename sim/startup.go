@@ -24,7 +24,7 @@ func (h *host) startup() Startup {
 	return o.StartupOf(h.world.Network.place(h.index))
 }
 
-// applyStartup adds the settings of the host to c, as package agent/config does.
+// applyStartup adds the settings of the host to c, as package cmd/internal/daemon/config does.
 func (h *host) applyStartup(c *membership.Config) {
 	s := h.startup()
 	if h.world.options.StartupOf != nil {

@@ -86,7 +86,7 @@ func choose(unspecified netip.Addr, candidates []candidate) (netip.Addr, error) 
 	if len(list) == 0 {
 		return netip.Addr{}, errNone
 	}
-	// agent/internal/hostaddr has the same order for the addresses of one interface.
+	// agent/shared/hostaddr has the same order for the addresses of one interface.
 	best := slices.MinFunc(list, func(a, b candidate) int {
 		return cmp.Or(
 			before(!a.onLoopback, !b.onLoopback),

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"serf/agent/file"
+	"serf/agent/shared/file"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"serf/agent"
-	"serf/agent/internal/servicetag"
+	"serf/agent/shared/servicetag"
 	"serf/eventbus"
 )
 

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/internal/serverlist"
-	"serf/agent/internal/views"
+	"serf/cmd/internal/render/serverlist"
 	"serf/eventbus"
+	"serf/membership"
 )
 
 // observeInterval is how often a server looks for members that have left. Without that, the time of
@@ -42,7 +42,7 @@ func (r *restarts) compare(now time.Time, view *agent.View) {
 			continue
 		}
 		// A failed member that leaves was forced to, and is not restarting.
-		switch old := views.Find(r.last, m.Name); {
+		switch old := membership.FindMember(r.last, m.Name); {
 		case old == nil, old.Status == eventbus.StatusFailed:
 		case old.Status != eventbus.StatusLeft:
 			leftAt[m.Name] = now

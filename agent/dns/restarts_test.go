@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/internal/serverlist"
+	"serf/cmd/internal/render/serverlist"
 	"serf/eventbus"
 	"serf/sim/testutil"
 )

@@ -14,8 +14,8 @@ import (
 	"serf/agent"
 	"serf/agent/internal/diag"
 	"serf/agent/internal/netaddr"
-	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
+	"serf/agent/shared/servicetag"
 	"serf/swim"
 	"serf/transport/sockerr"
 )

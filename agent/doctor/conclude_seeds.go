@@ -10,8 +10,8 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
-	"serf/agent/internal/diskwait"
 	"serf/agent/internal/nss"
+	"serf/agent/shared/diskwait"
 	"serf/eventbus"
 )
 

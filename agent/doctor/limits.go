@@ -13,9 +13,9 @@ import (
 	"strings"
 	"sync"
 
-	"serf/agent/file"
-	"serf/agent/internal/hostaddr"
 	"serf/agent/journal"
+	"serf/agent/shared/file"
+	"serf/agent/shared/hostaddr"
 	"serf/transport"
 )
 

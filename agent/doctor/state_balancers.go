@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"serf/agent"
-	"serf/agent/internal/servicetag"
+	"serf/agent/shared/servicetag"
 )
 
 // checkBalancers reports the load balancers that stop releases, because their agents have left or

@@ -8,8 +8,8 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
-	"serf/agent/internal/servicetag"
 	"serf/agent/internal/verdict"
+	"serf/agent/shared/servicetag"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/internal/addrlist"
 	"serf/agent/internal/diag"
+	"serf/agent/shared/addrlist"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"

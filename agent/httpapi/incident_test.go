@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/handler"
+	"serf/cmd/internal/daemon/handler"
 	"serf/eventbus"
 )
 

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"serf/agent/internal/servicetag"
+	"serf/agent/shared/servicetag"
 	"serf/eventbus"
 )
 

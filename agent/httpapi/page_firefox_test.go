@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"serf/agent/handler"
+	"serf/cmd/internal/daemon/handler"
 	"serf/sim/testutil"
 )
 

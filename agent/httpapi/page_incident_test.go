@@ -15,8 +15,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"serf/agent"
-	"serf/agent/handler"
 	"serf/agent/internal/verdict"
+	"serf/cmd/internal/daemon/handler"
 	"serf/eventbus"
 )
 

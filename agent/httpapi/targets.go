@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/internal/servicetag"
+	"serf/agent/shared/servicetag"
 	"serf/eventbus"
 )
 

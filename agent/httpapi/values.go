@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"serf/agent/internal/valuetable"
 	"serf/agent/rpc"
+	"serf/cmd/internal/daemon/values/valuetable"
 )
 
 func errNoValues() error {

@@ -9,7 +9,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/agent/rpc"
-	"serf/agent/values"
+	"serf/cmd/internal/daemon/values"
 	"serf/sim/testutil"
 )
 

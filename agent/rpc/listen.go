@@ -9,7 +9,7 @@ import (
 	"net"
 	"os"
 
-	"serf/agent/file"
+	"serf/agent/shared/file"
 )
 
 // socketModeDefault allows only the user of the agent, and root, to connect.

@@ -9,7 +9,7 @@ import (
 
 	"serf/agent/auth"
 	"serf/agent/internal/control"
-	"serf/agent/internal/runlink"
+	"serf/agent/shared/runlink"
 )
 
 // dialRelay returns a client of a server with the given RelayRun.

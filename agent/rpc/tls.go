@@ -10,7 +10,7 @@ import (
 	"net"
 	"sync"
 
-	"serf/agent/file"
+	"serf/agent/shared/file"
 )
 
 // pemBytesMax limits the size of a PEM file. The CA certificates of a system have a quarter of it.

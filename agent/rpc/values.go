@@ -3,14 +3,14 @@ package rpc
 import (
 	"context"
 
-	"serf/agent/internal/valuetable"
+	"serf/cmd/internal/daemon/values/valuetable"
 )
 
 // Value is the text of a shared value in its field Value, and the member that has set it in By.
 type Value = valuetable.Value
 
 // ValueResult is the outcome of [Client.SetValue]. For its fields, see
-// [serf/agent/internal/valuetable.Result].
+// [serf/cmd/internal/daemon/values/valuetable.Result].
 type ValueResult = valuetable.Result
 
 // Values has the values that all members share. Its methods are called concurrently.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"serf/agent/config"
+	"serf/cmd/internal/daemon/config"
 )
 
 // agentLine is what the flag parser has ignored in the arguments of "serf agent". HashiCorp Serf

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"serf/cmd/serf/internal/advice"
+	"serf/cmd/internal/run/advice"
 )
 
 // Three of five servers are alive, so half of them is one server, and not two.

@@ -9,7 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"serf/agent/run"
+	"serf/cmd/internal/run/releasecmd"
+	"serf/cmd/internal/run/runcmd"
+	"serf/cmd/internal/run/wire"
 	"serf/sim/testutil"
 )
 
@@ -104,17 +106,17 @@ func TestWarningsOfRunsAndReleasesAreInTheEntries(t *testing.T) {
 		}},
 		"long wait": {before: func(o releaseOutput) { o.note("a: waiting for its script") }},
 		"relapse": {b: "a was down", after: func(o releaseOutput) {
-			o.Relapsed(run.Result{Member: "a", Outcome: run.OK, Detail: "was down"})
+			o.Relapsed(runcmd.Result{Member: "a", Outcome: wire.OK, Detail: "was down"})
 		}},
 		"left out": {b: "Not selected", after: func(o releaseOutput) { o.finish([]string{"Not selected"}) }},
 		"stop": {flag: "-stop", after: func(o releaseOutput) {
 			o.note("Stopped the release of v2 by ci")
-			o.ended(run.ReleaseSummary{Stopped: "v2", HasReacted: true})
+			o.ended(releasecmd.Summary{Stopped: "v2", HasReacted: true})
 		}},
 		"doubtful stop": {flag: "-stop", b: "too late | " + unreacted, after: func(o releaseOutput) {
 			o.note("warning: too late")
 			o.note(unreacted)
-			o.ended(run.ReleaseSummary{Stopped: "v2"})
+			o.ended(releasecmd.Summary{Stopped: "v2"})
 		}},
 	} {
 		var out, errs bytes.Buffer
@@ -125,11 +127,11 @@ func TestWarningsOfRunsAndReleasesAreInTheEntries(t *testing.T) {
 		if test.before != nil {
 			test.before(o)
 		}
-		o.Finished(run.Result{Member: "a", Outcome: run.OK})
+		o.Finished(runcmd.Result{Member: "a", Outcome: wire.OK})
 		if test.flag == "" {
 			testutil.Want(t, name+": entries before the last outcome", strings.Count(out.String(), "\n"), 1)
 		}
-		o.Finished(run.Result{Member: "b", Outcome: run.OK})
+		o.Finished(runcmd.Result{Member: "b", Outcome: wire.OK})
 		if test.after != nil {
 			test.after(o)
 		}
@@ -149,7 +151,7 @@ func TestRequestToTouchAKeyIsNotHeldBack(t *testing.T) {
 	signer.Notify("warning: ssh-agent has not responded")
 	signer.Notify("Confirm user presence")
 	testutil.Want(t, "standard error", errs.String(), "Confirm user presence\n")
-	o.Finished(run.Result{Member: "a", Outcome: run.OK})
+	o.Finished(runcmd.Result{Member: "a", Outcome: wire.OK})
 	o.finish(nil)
 	testutil.WantList(t, "entries", warningsOfEntries(t, out.String()), "a: ssh-agent has not responded")
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"serf/cmd/serf/internal/secret"
+	"serf/cmd/internal/secret"
 )
 
 // networkCommands calls every command that connects to an agent.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"serf/cmd/serf/internal/display"
+	"serf/cmd/internal/display"
 )
 
 // This file finds the parts of a command line that have no effect. The command runs all the same,

@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"serf/agent/rpc"
-	"serf/cmd/serf/internal/display"
+	"serf/cmd/internal/display"
 )
 
 // rotateRepeats is how often a rotation repeats each step if members do not respond.

@@ -5,7 +5,7 @@ package main
 import (
 	"testing"
 
-	"serf/cmd/serf/internal/advice"
+	"serf/cmd/internal/run/advice"
 )
 
 // All agents have restarted since web9 fell silent, so only a snapshot has its name.

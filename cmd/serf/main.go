@@ -2,7 +2,7 @@
 //
 // Start with program.run, which main and the tests call. A program is one call of the tool with its
 // streams. It parses the arguments before the subcommand itself, because scripts rely on the
-// details. Each subcommand has a file with its flags and its action. Package agentcmd implements
+// details. Each subcommand has a file with its flags and its action. Package daemon implements
 // "serf agent".
 //
 // # Output
@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"serf/agent/rpc"
-	"serf/cmd/serf/internal/secret"
+	"serf/cmd/internal/secret"
 )
 
 func main() {
@@ -65,7 +65,7 @@ type program struct {
 	// syslogPaths replaces journal.SyslogPaths.
 	syslogPaths []string
 	// shortWaits replaces rpc.TimeoutDefault, endingTimeout, lastListTimeout, queryGrace, and the
-	// waits that agentcmd.Command.ShortWaits names.
+	// waits that daemon.Command.ShortWaits names.
 	shortWaits time.Duration
 	// terminal makes standard error count as a terminal.
 	terminal bool

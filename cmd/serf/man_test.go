@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"serf/agent/config"
+	"serf/cmd/internal/daemon/config"
 )
 
 // TestManualPagesNameFilesAndVariables compares the pages with the sources that read or set a
@@ -23,7 +23,7 @@ func TestManualPagesNameFilesAndVariables(t *testing.T) {
 		{"serf-agent.1", pages["serf-agent.1"], strings.Join(config.EnvNames(), " "), `\w+`},
 		{"serf-agent.1", pages["serf-agent.1"], readFile(t, "dist/serf.service"), `/(?:etc|usr/lib)/serf[\w./*]*`},
 		{"serf-agent.1", pages["serf-agent.1"], readFile(t, "dist/defaults.json"), `/var/lib/serf`},
-		{"serf-handlers.7", handlers, readFile(t, "../../agent/handler/environ.go"), `SERF_[A-Z_]+`},
+		{"serf-handlers.7", handlers, readFile(t, "../../cmd/internal/daemon/handler/environ.go"), `SERF_[A-Z_]+`},
 	} {
 		names := regexp.MustCompile(tt.pattern).FindAllString(tt.source, -1)
 		if len(names) == 0 {

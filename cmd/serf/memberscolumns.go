@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"serf/agent/rpc"
-	"serf/cmd/serf/internal/display"
+	"serf/cmd/internal/display"
 )
 
 // memberCell returns the value of one column.

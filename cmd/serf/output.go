@@ -16,7 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/cmd/internal/blocking"
-	"serf/cmd/serf/internal/display"
+	"serf/cmd/internal/display"
 )
 
 // checkedWriter remembers the first error of w, so that commands need not check each write. It is

@@ -11,7 +11,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/agent/rpc"
-	"serf/cmd/serf/internal/display"
+	"serf/cmd/internal/display"
 )
 
 // This file is about tag filters that match a part of a value. They do so in a query, as in

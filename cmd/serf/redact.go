@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"serf/agent/file"
-	"serf/cmd/serf/internal/secret"
+	"serf/agent/shared/file"
+	"serf/cmd/internal/secret"
 )
 
 // This file replaces a secret that a command got instead of the path of its file. That happens

@@ -17,9 +17,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"serf/agent/config"
-	"serf/agent/file"
 	"serf/agent/rpc"
+	"serf/agent/shared/file"
+	"serf/cmd/internal/daemon/config"
 	"serf/sim/testutil"
 )
 

@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"serf/agent/run"
+	"serf/cmd/internal/run/releasecmd"
+	"serf/cmd/internal/run/runcmd"
+	"serf/cmd/internal/run/wire"
 	"serf/sim/testutil"
 )
 
@@ -32,8 +34,8 @@ func TestDefaultsOfARelease(t *testing.T) {
 }
 
 func TestHintsOfAReleaseAreSafe(t *testing.T) {
-	type summary = run.ReleaseSummary
-	type cause = run.Cause
+	type summary = releasecmd.Summary
+	type cause = wire.Cause
 	up := map[string]string{"port_http": "80"}
 	before := serverList{"up": {Status: "alive", Tags: up}, "down": {Status: "alive"}}
 	failed, tooFew := summary{ExitStatus: exitStarted}, summary{ExitStatus: exitFailure, TooFew: true}
@@ -41,37 +43,37 @@ func TestHintsOfAReleaseAreSafe(t *testing.T) {
 		flags   string
 		summary summary
 		member  string
-		outcome run.Outcome
+		outcome wire.Outcome
 		cause   cause
 		want    []string // the end of each hint
 	}{
-		"broken version":           {"", failed, "up", run.Unhealthy, cause{}, nil},
-		"broken host":              {"", failed, "down", run.Unhealthy, cause{}, []string{"serf tags -set drain_http=repair"}},
-		"repaired by its revert":   {"", failed, "down", run.Unhealthy, cause{Reverted: true}, nil},
-		"last server, full disk":   {"", failed, "up", run.Skipped, cause{Unwritable: true}, []string{"every few seconds"}},
-		"failed after its script":  {"", failed, "up", run.Unhealthy, cause{MemberFailed: true}, nil},
-		"slow, and undone":         {"", failed, "up", run.Unknown, cause{MayGoOn: true, Reverted: true}, nil},
-		"silent, but alive":        {"", failed, "up", run.Unreachable, cause{}, nil},
-		"name for a shell":         {"-rpc-auth=secret", failed, "-a;b", run.Unreachable, cause{MemberFailed: true}, []string{"serf force-leave -prune -- '-a;b'"}},
-		"all are in maintenance":   {"", tooFew, "down", run.Skipped, cause{}, []string{"end its maintenance"}},
-		"a lower -min-up may work": {"-min-up=2", tooFew, "up", run.Skipped, cause{}, []string{"if fewer can carry the load"}},
-		"hung script": {"-i=key -rpc-addr=127.0.0.2:1", failed, "up", run.Unknown, cause{MayGoOn: true},
+		"broken version":           {"", failed, "up", wire.Unhealthy, cause{}, nil},
+		"broken host":              {"", failed, "down", wire.Unhealthy, cause{}, []string{"serf tags -set drain_http=repair"}},
+		"repaired by its revert":   {"", failed, "down", wire.Unhealthy, cause{Reverted: true}, nil},
+		"last server, full disk":   {"", failed, "up", wire.Skipped, cause{Unwritable: true}, []string{"every few seconds"}},
+		"failed after its script":  {"", failed, "up", wire.Unhealthy, cause{MemberFailed: true}, nil},
+		"slow, and undone":         {"", failed, "up", wire.Unknown, cause{MayGoOn: true, Reverted: true}, nil},
+		"silent, but alive":        {"", failed, "up", wire.Unreachable, cause{}, nil},
+		"name for a shell":         {"-rpc-auth=secret", failed, "-a;b", wire.Unreachable, cause{MemberFailed: true}, []string{"serf force-leave -prune -- '-a;b'"}},
+		"all are in maintenance":   {"", tooFew, "down", wire.Skipped, cause{}, []string{"end its maintenance"}},
+		"a lower -min-up may work": {"-min-up=2", tooFew, "up", wire.Skipped, cause{}, []string{"if fewer can carry the load"}},
+		"hung script": {"-i=key -rpc-addr=127.0.0.2:1", failed, "up", wire.Unknown, cause{MayGoOn: true},
 			[]string{"serf release -rpc-addr=127.0.0.2:1 -stop -service=http -node=up -identity=key"}},
-		"two versions": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}}, "up", run.OK, cause{},
+		"two versions": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}}, "up", wire.OK, cause{},
 			[]string{"may differ until then; see what they have with serf release -list -service=http"}},
 		"later release": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}, Cause: cause{Superseded: true}},
-			"up", run.Unknown, cause{MayGoOn: true}, []string{"see its result with serf release -list -service=http"}},
+			"up", wire.Unknown, cause{MayGoOn: true}, []string{"see its result with serf release -list -service=http"}},
 	} {
 		p := new(program)
 		c, err := parse(t.Context(), p.releaseCommand(), strings.Fields(tt.flags+" -service=http v2"))
 		testutil.Require(t, err)
 		r, err := releaseOptions(c)
 		testutil.Require(t, err)
-		result := run.Result{Member: tt.member, Outcome: tt.outcome, Cause: tt.cause}
+		result := runcmd.Result{Member: tt.member, Outcome: tt.outcome, Cause: tt.cause}
 		if tt.member == "down" {
 			result.Detail = "a reason"
 		}
-		p.say(p.hint, releaseFacts(c, &releaseCall{request: r, summary: tt.summary}, before, []run.Result{result}).Hints()...)
+		p.say(p.hint, releaseFacts(c, &releaseCall{request: r, summary: tt.summary}, before, []runcmd.Result{result}).Hints()...)
 		if !slices.EqualFunc(p.hints, tt.want, strings.HasSuffix) {
 			t.Errorf("%s: got %q, want %q", name, p.hints, tt.want)
 		}
@@ -80,12 +82,12 @@ func TestHintsOfAReleaseAreSafe(t *testing.T) {
 
 func TestLostOutputDoesNotHideThatAReleaseStarted(t *testing.T) {
 	testutil.Want(t, "canary", new(releaseCall).exitStatus(true), exitStarted)
-	testutil.Want(t, "commit", (&releaseCall{summary: run.ReleaseSummary{Committed: true}}).exitStatus(true), exitIncomplete)
-	testutil.Want(t, "no start", (&releaseCall{summary: run.ReleaseSummary{ExitStatus: exitFailure}}).exitStatus(true), exitFailure)
+	testutil.Want(t, "commit", (&releaseCall{summary: releasecmd.Summary{Committed: true}}).exitStatus(true), exitIncomplete)
+	testutil.Want(t, "no start", (&releaseCall{summary: releasecmd.Summary{ExitStatus: exitFailure}}).exitStatus(true), exitFailure)
 }
 
 func TestReleaseListHasTheHighestRecord(t *testing.T) {
-	list := newReleaseList("http", []run.ReleaseStatus{
+	list := newReleaseList("http", []wire.ReleaseStatus{
 		{Member: "a", Version: "v9", State: "serving", Wanted: "v9", Stamp: 1, Error: "full", FileError: "full"},
 		{Member: "b", Version: "v2", State: "serving", Wanted: "v2", Stamp: 2, Signer: "ci\x1b", Released: time.Unix(60, 0)},
 		{Member: "c\n", State: "left"},
@@ -99,12 +101,12 @@ d    v3  serving, not committed`)
 }
 
 func TestListSaysToRepeatARollbackOnceItsCommandHasGone(t *testing.T) {
-	for want, running := range map[string]*run.RunningRelease{
+	for want, running := range map[string]*releasecmd.RunningRelease{
 		"The rollback to v1 is not committed, and nothing continues it. Release v1 again to finish it, or the wanted version to abandon it.\n": nil,
 		"In progress: rollback to v1, begun by ci at 1970-01-01T00:00:00Z\n":                                                                   {Version: "v1", Signer: "ci", IsRollback: true},
 	} {
 		var list releaseList
-		list.addReleases(run.ReleaseOverview{Rollback: "v1", Running: running})
+		list.addReleases(releasecmd.Overview{Rollback: "v1", Running: running})
 		testutil.Want(t, "the text", list.releasesText(), want)
 	}
 }

@@ -13,8 +13,9 @@ import (
 	"syscall"
 	"testing"
 
-	"serf/agent/run"
-	"serf/cmd/serf/internal/advice"
+	"serf/cmd/internal/run/advice"
+	"serf/cmd/internal/run/releasecmd"
+	"serf/cmd/internal/run/runcmd"
 	"serf/sim/testutil"
 )
 
@@ -136,8 +137,8 @@ func TestCommandToRollBackToAGuessedNameWorksIfTyped(t *testing.T) {
 	testutil.Require(t, err)
 	r, err := releaseOptions(c)
 	testutil.Require(t, err)
-	facts := releaseFacts(c, &releaseCall{request: r, summary: run.ReleaseSummary{Committed: true}}, nil, nil)
-	facts.Overview.History = []run.WantedVersion{{Version: "v2"}, {Version: "previous"}}
+	facts := releaseFacts(c, &releaseCall{request: r, summary: releasecmd.Summary{Committed: true}}, nil, nil)
+	facts.Overview.History = []releasecmd.WantedVersion{{Version: "v2"}, {Version: "previous"}}
 	line := facts.Ending()[1].Commands()[0].String()
 	out, _, _ := runOn("127.0.0.1:1", true, strings.Fields(line)[1:]...)
 	testutil.Want(t, line+" tries to connect", strings.HasPrefix(out, "Error connecting"), true)
@@ -147,7 +148,7 @@ func TestServersThatAreOutOnPurposeAreNoOutage(t *testing.T) {
 	t.Parallel()
 	c, err := parse(t.Context(), new(program).releaseCommand(), nil)
 	testutil.Require(t, err)
-	facts := releaseFacts(c, &releaseCall{request: run.Release{Command: run.Command{Service: "http"}}}, serverList{
+	facts := releaseFacts(c, &releaseCall{request: releasecmd.Release{Command: runcmd.Command{Service: "http"}}}, serverList{
 		"up":          {Status: "alive", Tags: map[string]string{"port_http": "80"}},
 		"failed":      {Status: "failed", Tags: map[string]string{"port_http": "80"}},
 		"left":        {Status: "left", Tags: map[string]string{"port_http": "80"}},
@@ -160,7 +161,7 @@ func TestOnlyACheckTellsWhetherAVersionWasDown(t *testing.T) {
 	t.Parallel()
 	c, err := parse(t.Context(), new(program).releaseCommand(), nil)
 	testutil.Require(t, err)
-	facts := releaseFacts(c, &releaseCall{request: run.Release{Command: run.Command{Service: "http"}}}, serverList{
+	facts := releaseFacts(c, &releaseCall{request: releasecmd.Release{Command: runcmd.Command{Service: "http"}}}, serverList{
 		"up":          {Status: "alive", Tags: map[string]string{"release_http": "v1", "port_http": "80"}},
 		"down":        {Status: "alive", Tags: map[string]string{"release_http": "v2", "down_http": "80"}},
 		"failed":      {Status: "failed", Tags: map[string]string{"release_http": "v1", "port_http": "80"}},

@@ -11,17 +11,18 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"serf/agent/config"
 	"serf/agent/rpc"
-	"serf/agent/run"
-	"serf/cmd/serf/internal/advice"
+	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/run/advice"
+	"serf/cmd/internal/run/releasecmd"
+	"serf/cmd/internal/run/runcmd"
 )
 
 // This file collects the facts of a release for package advice.
 
 // releaseFacts returns the facts of a release, except its overview. before has the servers at its
 // start.
-func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results []run.Result) advice.Release {
+func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results []runcmd.Result) advice.Release {
 	r := call.request
 	facts := advice.Release{
 		Call: callOf(c), Service: r.Service, Version: string(r.Payload), Canaries: r.Canaries, Batch: r.Batch, MinUp: r.MinUp, DryRun: r.DryRun,
@@ -29,7 +30,7 @@ func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results 
 		Available: before.available(r.Service), Summary: call.summary, Results: results,
 	}
 	for name, m := range before {
-		service := config.ServiceTags(m.Tags).Service(r.Service)
+		service := servicetag.Tags(m.Tags).Service(r.Service)
 		if m.Status == "alive" && isInMaintenance(m, r.Service) {
 			facts.Drains[name] = service.Reason
 		}
@@ -61,7 +62,7 @@ func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results 
 // absentBalancers returns the value for advice.Release.AbsentBalancers.
 func absentBalancers(members []rpc.Member, service string) (names []string) {
 	for _, m := range members {
-		if (m.Status == "failed" || m.Status == "left") && config.ServiceTags(m.Tags).ListFile(service) != "" {
+		if (m.Status == "failed" || m.Status == "left") && servicetag.Tags(m.Tags).ListFile(service) != "" {
 			names = append(names, m.Name)
 		}
 	}
@@ -73,7 +74,7 @@ func absentBalancers(members []rpc.Member, service string) (names []string) {
 const endingTimeout = 2 * time.Second
 
 // lastOverview returns what the servers report in time, also if ctx has ended.
-func (p *program) lastOverview(ctx context.Context, r run.Release) run.ReleaseOverview {
+func (p *program) lastOverview(ctx context.Context, r releasecmd.Release) releasecmd.Overview {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(p.rpcTimeout, p.shortWaits, endingTimeout))
 	defer cancel()
 	overview, _ := r.Overview(ctx) // after an error, it has the servers that have replied
@@ -82,7 +83,7 @@ func (p *program) lastOverview(ctx context.Context, r run.Release) run.ReleaseOv
 
 // rejectGuessedCommand returns an error if a user has typed one of advice.Guesses as the version,
 // and no "--". A script may release any version, such as the moving tag "previous" of an image.
-func (p *program) rejectGuessedCommand(c *cli.Context, r run.Release) error {
+func (p *program) rejectGuessedCommand(c *cli.Context, r releasecmd.Release) error {
 	word := string(r.Payload)
 	if !slices.Contains(advice.Guesses, word) || !p.isTyped() || slices.Contains(p.args, "--") {
 		return nil

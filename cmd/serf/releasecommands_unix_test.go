@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/cmd/serf/internal/advice"
+	"serf/cmd/internal/run/advice"
 	"serf/sim/testutil"
 )
 

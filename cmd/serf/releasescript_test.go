@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"serf/agent/run"
+	"serf/cmd/internal/run/runcmd"
 	"serf/sim/testutil"
 )
 
@@ -14,7 +14,7 @@ func TestOnlyTheScriptsNoteOnThisVersionCountsAsACrash(t *testing.T) {
 		"npm: a test has crashed with v2; ignored\n":                                     false,
 		"": false,
 	} {
-		testutil.Want(t, output, hasCrashed(run.Result{Output: []byte(output)}, "v2"), want)
+		testutil.Want(t, output, hasCrashed(runcmd.Result{Output: []byte(output)}, "v2"), want)
 	}
 }
 
@@ -25,6 +25,6 @@ func TestNoteOfARevertDoesNotHideTheFailure(t *testing.T) {
 		failure + "installed\n" + note: false,
 		note:                           false, // the failure was truncated
 	} {
-		testutil.Want(t, output, hasQuietRevert(run.Result{Output: []byte(output), FailedOutput: []byte(failure)}), want)
+		testutil.Want(t, output, hasQuietRevert(runcmd.Result{Output: []byte(output), FailedOutput: []byte(failure)}), want)
 	}
 }

@@ -7,7 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"serf/agent/run"
+	"serf/cmd/internal/run/runcmd"
+	"serf/cmd/internal/run/wire"
 	"serf/sim/testutil"
 )
 
@@ -20,16 +21,16 @@ func TestPrintedCommandsRepeatARelativePath(t *testing.T) {
 }
 
 func TestRunExplainsHandlersOnlyIfNoMemberHasOne(t *testing.T) {
-	missing := run.Result{Outcome: run.NoHandler, Detail: "no handler for up"}
-	doubled := run.Result{Outcome: run.NoHandler, Detail: "2 handlers for query:up; serf run needs one"}
+	missing := runcmd.Result{Outcome: wire.NoHandler, Detail: "no handler for up"}
+	doubled := runcmd.Result{Outcome: wire.NoHandler, Detail: "2 handlers for query:up; serf run needs one"}
 	for name, tt := range map[string]struct {
-		results []run.Result
+		results []runcmd.Result
 		want    bool
 	}{
-		"all missing": {[]run.Result{missing, missing}, true},
-		"one ok":      {[]run.Result{missing, {Outcome: run.OK}}, false},
-		"one doubled": {[]run.Result{missing, doubled}, false},
-		"all doubled": {[]run.Result{doubled}, false},
+		"all missing": {[]runcmd.Result{missing, missing}, true},
+		"one ok":      {[]runcmd.Result{missing, {Outcome: wire.OK}}, false},
+		"one doubled": {[]runcmd.Result{missing, doubled}, false},
+		"all doubled": {[]runcmd.Result{doubled}, false},
 		"no results":  {nil, false},
 	} {
 		p, flags := new(program), flag.NewFlagSet("run", flag.ContinueOnError)

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"serf/agent/journal"
-	"serf/cmd/serf/internal/advice"
+	"serf/cmd/internal/run/advice"
 	"serf/sim/testutil"
 )
 

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"serf/cmd/serf/internal/advice"
+	"serf/cmd/internal/run/advice"
 	"serf/sim/testutil"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"serf/agent/run"
+	"serf/cmd/internal/run/runcmd"
 )
 
 // This file puts the warnings of a run or a release into its entries in JSON. Scripts get no
@@ -50,7 +50,7 @@ func (o *runOutput) warn(line string) {
 
 // printEntry prints r as JSON. It holds back an entry that may be the last one of a success,
 // because some warnings follow all outcomes.
-func (o *runOutput) printEntry(r run.Result) {
+func (o *runOutput) printEntry(r runcmd.Result) {
 	o.printHeld(false)
 	o.held = &r
 	mayBeLast := o.isBrief || len(o.results)+1 >= o.members

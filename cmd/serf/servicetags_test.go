@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"serf/agent/rpc"
-	"serf/agent/run"
+	"serf/cmd/internal/run/wire"
 )
 
 func TestTagOfTheUserIsNotAServiceThatADrainTakesOut(t *testing.T) {
-	list := []run.Member{{Name: "a", Status: "alive", Tags: map[string]string{"port_forwarding": "yes"}}}
+	list := []wire.Member{{Name: "a", Status: "alive", Tags: map[string]string{"port_forwarding": "yes"}}}
 	if got := describeOutage(list, map[string]string{"a": "alive"}, 0); got != "" {
 		t.Errorf("got %q", got)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"serf/agent/typo"
+	"serf/agent/shared/typo"
 )
 
 // suggestion returns a hint about name, which is not a command, or "".

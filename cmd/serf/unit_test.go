@@ -13,7 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"serf/agent/config"
+	"serf/cmd/internal/daemon/config"
 )
 
 func TestColumns(t *testing.T) {

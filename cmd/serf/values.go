@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/rpc"
-	"serf/agent/values"
-	"serf/cmd/serf/internal/display"
+	"serf/cmd/internal/daemon/values"
+	"serf/cmd/internal/display"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/rpc"
-	"serf/agent/run"
+	"serf/cmd/internal/run/releasecmd"
 	"serf/eventbus"
 	"serf/sim/testutil"
 )
@@ -81,7 +81,7 @@ func TestCommandsWaitForAHungAgentByDefault(t *testing.T) {
 
 func TestReleaseWaitsForItsLastOverviewByDefault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var r run.Release
+		var r releasecmd.Release
 		r.Relay = func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"serf/agent/config"
+	"serf/cmd/internal/daemon/config"
 	"serf/membership"
 	"serf/sim/experiment"
 )

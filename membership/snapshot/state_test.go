@@ -14,7 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"serf/membership/lamport"
+	"serf/eventbus/lamport"
 	"serf/sim/testutil"
 )
 

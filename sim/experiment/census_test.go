@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 	"serf/sim/testutil"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"serf/sim/experiment/internal/report"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 // deviationsShown is the maximum number of deviations in a report. A single bug changes many

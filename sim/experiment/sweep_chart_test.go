@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 func TestChartsOfConstantFiguresComeLast(t *testing.T) {

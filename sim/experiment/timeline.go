@@ -9,7 +9,7 @@ import (
 
 	"serf/eventbus"
 	"serf/sim"
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 // These limits bound the size of the charts, independent of the cluster size and duration.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"serf/sim"
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 //go:embed trace_page.html

@@ -60,7 +60,7 @@ var countersForTests = map[string]string{
 // counterHolders returns the packages that declare or show counters. The parts of swim and
 // membership count in copies of the types of these two packages.
 func counterHolders(s sources) []string {
-	folders := strings.Fields(`broadcast cmd/serf/internal/agentcmd eventbus membership membership/coordinate
+	folders := strings.Fields(`broadcast cmd/internal/daemon eventbus membership membership/coordinate
 		swim transport`)
 	for folder, files := range s.files {
 		if strings.HasPrefix(folder+"/", "agent/") && slices.ContainsFunc(files, mayHaveCounters) {

@@ -190,14 +190,14 @@ var timesOfDay = []string{
 	"agent/publish.go: l.last.Round",
 	"membership/internal/parttest/parttest.go: time.Date", // the start of tests
 	// Stamps order values. A write exceeds all stamps that its member knows, whatever the clock says.
-	"agent/internal/valuetable/table.go: now.UnixMilli",
+	"cmd/internal/daemon/values/valuetable/table.go: now.UnixMilli",
 	// Stamps order releases. The stamps of the servers correct a clock that is behind.
-	"agent/internal/release/command_survey.go: now.UnixMilli",
-	"agent/internal/release/release.go: now.Add(aheadMax).UnixMilli",
+	"cmd/internal/run/release/command_survey.go: now.UnixMilli",
+	"cmd/internal/run/release/release.go: now.Add(aheadMax).UnixMilli",
 	// The log shows the time of a release.
-	"agent/internal/release/server.go: time.UnixMilli",
-	"agent/internal/release/server.go: time.UnixMilli(r.Released).UTC",
-	"agent/internal/release/server.go: time.UnixMilli(r.Released).UTC().Format",
+	"cmd/internal/run/release/server.go: time.UnixMilli",
+	"cmd/internal/run/release/server.go: time.UnixMilli(r.Released).UTC",
+	"cmd/internal/run/release/server.go: time.UnixMilli(r.Released).UTC().Format",
 	"membership/internal/delivery/events.go: now.UnixNano", // seeds the noise of stamps
 	"transport/receive_linux.go: time.Unix",                // the kernel's time of arrival; a stall limits its effect
 	"transport/receive_linux.go: t.at.Unix",

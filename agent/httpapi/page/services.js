@@ -12,7 +12,7 @@ const isPort = (value = '') => /^\d+$/.test(value) && Number(value) <= 65535;
 // services returns the services in the tags of a member, each with the state up, down, drained or
 // deploying. While a check fails, the tag drain_NAME is set or a run drains the service, the agent
 // announces port_NAME as down_NAME. A run adds the tag deploying_NAME. The rules are those of the Go
-// package agent/internal/servicetag.
+// package agent/shared/servicetag.
 export function services({ tags, down_since: times }) {
   const list = [];
   for (const key in tags) {

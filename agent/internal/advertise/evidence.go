@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"serf/agent/internal/views"
+	"serf/membership"
 	"serf/swim"
 )
 
@@ -134,7 +134,7 @@ func (c *Checker) witnesses(p Path) (chosen []netip.AddrPort) {
 	var neighbors, others []netip.AddrPort
 	for _, m := range c.cfg.Views.Latest().Members {
 		switch ip := m.Addr.Addr(); {
-		case !views.IsPresent(m) || m.Addr == p.peer || ip == p.advertised.Addr():
+		case !membership.IsPresent(m) || m.Addr == p.peer || ip == p.advertised.Addr():
 			// It cannot respond, is pinged anyway, or has made the same choice on its own host.
 		case c.host.source(ip) == p.advertised.Addr():
 			neighbors = append(neighbors, m.Addr)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"serf/agent/auth"
-	"serf/agent/internal/runlink"
+	"serf/agent/shared/runlink"
 )
 
 // recheckInterval is the time between two checks of a token that is in use.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"serf/agent/auth"
-	"serf/agent/internal/runlink"
+	"serf/agent/shared/runlink"
 	"serf/sim/testutil"
 )
 

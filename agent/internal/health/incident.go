@@ -10,8 +10,8 @@ import (
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/netaddr"
-	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
+	"serf/agent/shared/servicetag"
 	"serf/eventbus"
 	"serf/swim"
 )

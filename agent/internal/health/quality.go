@@ -197,7 +197,7 @@ func (r *Rater) afterChange(now time.Time, old Rating, view *membership.View) (u
 	}
 	// A member that was reaped is still missing: time does not prove that it is gone.
 	missing := slices.DeleteFunc(slices.Clone(old.Missing), func(name string) bool {
-		m := views.Find(view, name)
+		m := membership.FindMember(view, name)
 		return m != nil && m.Status != eventbus.StatusFailed
 	})
 	if !alone && len(missing) == 1 && len(old.Missing) == 1 && !views.HasPeer(old.View) {
@@ -276,7 +276,7 @@ func newlyFailed(old, view *membership.View) (names []string) {
 		return nil
 	}
 	for _, m := range view.Members {
-		if m.Status == eventbus.StatusFailed && views.IsPresent(views.Find(old, m.Name)) {
+		if m.Status == eventbus.StatusFailed && membership.IsPresent(membership.FindMember(old, m.Name)) {
 			names = append(names, m.Name)
 		}
 	}

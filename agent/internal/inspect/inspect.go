@@ -10,10 +10,11 @@ import (
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/health"
-	"serf/agent/internal/keystore"
 	"serf/agent/internal/link"
-	"serf/agent/internal/snapfile"
 	"serf/agent/internal/views"
+	"serf/agent/shared/keystore"
+	"serf/agent/shared/snapfile"
+	"serf/membership"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -65,7 +66,7 @@ func (x *Inspector) Report(ctx context.Context, from netip.AddrPort, r diag.Requ
 // members, so that a forged request cannot direct traffic to another host.
 func (x *Inspector) callBack(ctx context.Context, r diag.Request, ping *swim.Ping) diag.Outcome {
 	defer x.callbacks.Add(-1)
-	m := views.Find(x.from.Views.Latest(), string(ping.SourceNode))
+	m := membership.FindMember(x.from.Views.Latest(), string(ping.SourceNode))
 	inProgress := x.callbacks.Add(1)
 	if inProgress > callbacksMax || m == nil || !swim.SameAddr(m.Addr, ping.Source) {
 		return ""

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"serf/agent/internal/addrlist"
+	"serf/agent/shared/addrlist"
 	"serf/membership"
 )
 

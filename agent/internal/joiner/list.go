@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"serf/agent/internal/addrlist"
 	"serf/agent/journal"
+	"serf/agent/shared/addrlist"
 )
 
 // programInterval is the minimum time between two runs of a program, which often asks an interface

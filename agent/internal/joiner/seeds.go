@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"serf/agent/internal/addrlist"
 	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
+	"serf/agent/shared/addrlist"
 	"serf/eventbus"
 	"serf/membership"
 )

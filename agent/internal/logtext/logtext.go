@@ -8,9 +8,9 @@ import (
 	"net/netip"
 	"strings"
 
-	"serf/agent/file"
 	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
+	"serf/agent/shared/file"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"

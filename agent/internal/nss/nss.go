@@ -13,8 +13,8 @@ import (
 	"strings"
 	"syscall"
 
-	"serf/agent/file"
-	"serf/agent/internal/procgroup"
+	"serf/agent/shared/file"
+	"serf/agent/shared/procgroup"
 )
 
 // System uses the configuration of this host.

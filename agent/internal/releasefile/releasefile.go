@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"serf/agent/file"
+	"serf/agent/shared/file"
 )
 
 // BytesMax leaves room for more services than the tags of a member can announce.

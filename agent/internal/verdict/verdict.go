@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"serf/agent"
-	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
+	"serf/agent/shared/servicetag"
 	"serf/membership"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"serf/agent/config"
+	"serf/cmd/internal/daemon/config"
 )
 
 // A crashed agent needs this time and that of its start until it responds again.

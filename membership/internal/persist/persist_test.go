@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"serf/eventbus/lamport"
 	"serf/membership/internal/env"
-	"serf/membership/lamport"
 	"serf/membership/snapshot"
 )
 

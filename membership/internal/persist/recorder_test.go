@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/eventbus/lamport"
 	"serf/membership/internal/env"
 	"serf/membership/internal/parttest"
-	"serf/membership/lamport"
 	"serf/membership/snapshot"
 	"serf/sim/testutil"
 )

@@ -6,10 +6,10 @@ import (
 
 	"serf/broadcast"
 	"serf/eventbus"
+	"serf/eventbus/lamport"
 	"serf/membership/internal/effect"
 	"serf/membership/internal/env"
 	"serf/membership/internal/wire"
-	"serf/membership/lamport"
 	"serf/membership/snapshot"
 )
 

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/eventbus/lamport"
 	"serf/membership/internal/env"
 	"serf/membership/internal/parttest"
 	"serf/membership/internal/repair"
 	"serf/membership/internal/wire"
-	"serf/membership/lamport"
 	"serf/swim"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"serf/eventbus"
+	"serf/eventbus/lamport"
 	"serf/membership/internal/env"
-	"serf/membership/lamport"
 )
 
 // This file applies join and leave intents. An intent only counts if its Lamport time is later than

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/eventbus/lamport"
 	"serf/membership"
-	"serf/membership/lamport"
 	"serf/swim"
 )
 

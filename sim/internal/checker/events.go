@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"serf/eventbus"
-	"serf/membership/lamport"
+	"serf/eventbus/lamport"
 	"serf/swim"
 )
 

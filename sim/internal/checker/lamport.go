@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"serf/membership/lamport"
+	"serf/eventbus/lamport"
 )
 
 // lamportMonotone checks that no Lamport clock runs backwards, neither during a run nor after a

@@ -28,14 +28,14 @@ const (
 )
 
 // sources are the files with the findings of doctor, for each package.
-var sources = []string{"agent/doctor/*.go", "cmd/serf/doctor*.go", "cmd/serf/internal/agentcmd/*.go", "agent/config/*.go"}
+var sources = []string{"agent/doctor/*.go", "cmd/serf/doctor*.go", "cmd/internal/daemon/*.go", "cmd/internal/daemon/config/*.go"}
 
 // warningSources are the files with the warnings of a start, which doctor repeats. These have the
 // form "problem; remedy".
 var warningSources = []string{
-	"agent/config/*.go", "agent/check/check.go", "agent/check/warnings.go", "agent/handler/check.go", "agent/internal/addrlist/mistake.go",
-	"agent/internal/idledrain/*.go", "agent/internal/procgroup/words.go", "agent/internal/sshsig/signers.go",
-	"agent/internal/procgroup/runnable.go", "cmd/serf/internal/agentcmd/warnings.go",
+	"cmd/internal/daemon/config/*.go", "cmd/internal/daemon/check/check.go", "cmd/internal/daemon/check/warnings.go", "cmd/internal/daemon/handler/check.go", "agent/shared/addrlist/mistake.go",
+	"cmd/internal/daemon/check/*.go", "agent/shared/procgroup/words.go", "cmd/internal/run/sshsig/signers.go",
+	"agent/shared/procgroup/runnable.go", "cmd/internal/daemon/warnings.go",
 }
 
 // pointer matches a step that only refers to the manual.

@@ -9,7 +9,9 @@ import (
 
 	"serf/agent/doctor"
 	"serf/agent/rpc"
-	"serf/agent/run"
+	"serf/cmd/internal/run/releasecmd"
+	"serf/cmd/internal/run/runcmd"
+	"serf/cmd/internal/run/wire"
 	"serf/sim/real/process"
 )
 
@@ -93,10 +95,10 @@ func (c *client) readLog() error {
 
 // relayRun asks the agent for the state of its releases, which takes one request.
 func (c *client) relayRun() error {
-	list := func(context.Context) ([]run.Member, error) {
-		return []run.Member{{Name: "real", Status: "alive", Tags: map[string]string{"port_api": "8080"}}}, nil
+	list := func(context.Context) ([]wire.Member, error) {
+		return []wire.Member{{Name: "real", Status: "alive", Tags: map[string]string{"port_api": "8080"}}}, nil
 	}
-	return errorOf(run.Release{Command: run.Command{Service: "api", Relay: c.rpc.RelayRun, List: list}}.Overview(c.t.Context()))
+	return errorOf(releasecmd.Release{Command: runcmd.Command{Service: "api", Relay: c.rpc.RelayRun, List: list}}.Overview(c.t.Context()))
 }
 
 func (c *client) queryAll() error {

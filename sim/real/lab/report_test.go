@@ -10,7 +10,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 func verdictText(held bool) string {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 // levels are the colours of the statuses.

@@ -29,7 +29,7 @@ func matchesIn(t *testing.T, pattern string, paths ...string) (texts []string) {
 
 func TestDoctorHasTheCodesOfThePlaybookAndTheManual(t *testing.T) {
 	sent := matchesIn(t, `\.[cC]ode\b.* = "([^"]+)"`,
-		"agent/doctor/conclude_peers.go", "cmd/serf/internal/agentcmd/renders.go")
+		"agent/doctor/conclude_peers.go", "cmd/internal/daemon/renders.go")
 	documented := matchesIn(t, "(?m)^\\| `\\w+` \\| `([^`]+)` \\|", "docs/reference/doctor.md")
 	testutil.WantEqual(t, "the codes of the manual", documented, sent)
 	const compared = `\.code (?:== |in \()"([^"]+)"`
@@ -42,7 +42,7 @@ func TestDoctorHasTheCodesOfThePlaybookAndTheManual(t *testing.T) {
 
 func TestValidateHasTheTextThatThePlaybookMatches(t *testing.T) {
 	text := matchesIn(t, `(?m)^HANDLER_CANNOT_RUN = "(.*)"$`, scripts+"trial.py")
-	if len(text) != 1 || !strings.Contains(read(t, "agent/handler/check.go"), text[0]+`%w"`) {
-		t.Errorf("agent/handler/check.go no longer has the text %q, which trial.py matches", text)
+	if len(text) != 1 || !strings.Contains(read(t, "cmd/internal/daemon/handler/check.go"), text[0]+`%w"`) {
+		t.Errorf("cmd/internal/daemon/handler/check.go no longer has the text %q, which trial.py matches", text)
 	}
 }

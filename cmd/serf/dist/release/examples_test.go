@@ -13,7 +13,7 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
-	"serf/agent/config"
+	"serf/cmd/internal/daemon/config"
 )
 
 const examples = root + "/docs/examples"

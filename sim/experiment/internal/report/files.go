@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 // NamedChart is a chart of a report.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 func TestChartFilesStateWhatTheyOmit(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 // besideMax is the maximum number of reports drawn in one chart. More lines are hard to

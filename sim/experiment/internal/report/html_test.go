@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 func page(t *testing.T, reports ...*Report) string {

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 // Distribution holds the measured values of one quantity.

@@ -9,7 +9,7 @@ import (
 	"serf/sim/experiment/internal/report"
 
 	"serf/sim"
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 var hardeningStudy = Study{

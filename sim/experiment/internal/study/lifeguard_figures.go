@@ -7,7 +7,7 @@ import (
 
 	"serf/sim/experiment/internal/report"
 
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 // lifeguardPublished holds the results of the Lifeguard paper for each of the variants, in percent

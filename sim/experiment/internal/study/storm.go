@@ -11,7 +11,7 @@ import (
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim"
-	"serf/sim/chart"
+	"serf/sim/internal/chart"
 )
 
 var stormStudy = Study{

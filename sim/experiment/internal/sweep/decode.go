@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"serf/agent/typo"
+	"serf/agent/shared/typo"
 	"serf/sim/experiment/internal/setting"
 )
 

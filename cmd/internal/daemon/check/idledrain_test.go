@@ -1,0 +1,25 @@
+package check
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestOnlyDrainsWithoutACheckAreReported(t *testing.T) {
+	for _, tt := range []struct{ tags, checked, want string }{
+		{"port_http drain_http", "http", ""},
+		{"port_http drain_http", "", `the tag drain_http drains nothing, because there is no check "http"`},
+		{"port_http drain_htp", "http", "the tag drain_htp drains nothing"},
+		{"port_http drain_\x1b", "http", `the tag "drain_\x1b" drains nothing`},
+		{"port_http drain_timeout", "", ""},
+	} {
+		tags := make(map[string]string)
+		for key := range strings.FieldsSeq(tt.tags) {
+			tags[key] = "80"
+		}
+		got := strings.Join(Warnings(tags, strings.Fields(tt.checked)), "\n")
+		if !strings.HasPrefix(got, tt.want) || (got == "") != (tt.want == "") {
+			t.Errorf("tags %q, checks %q: got %q, want %q", tt.tags, tt.checked, got, tt.want)
+		}
+	}
+}

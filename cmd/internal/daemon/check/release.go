@@ -1,0 +1,85 @@
+package check
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"serf/agent/journal"
+	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/run/release"
+)
+
+// This file announces the drains and versions of "serf release".
+
+// releasing is what "serf release" currently asks of a service.
+type releasing struct {
+	release.Announcement
+	since time.Time // of Deploying
+}
+
+// Announce applies a to a service, without waiting for the agent. It may be called before the agent
+// starts, so that a held service is never announced as up.
+func (m forRuns) Announce(service string, a release.Announcement) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	old := m.releases[service]
+	if a == old.Announcement {
+		return
+	}
+	if s := m.services[service]; s != nil {
+		if old.Drained && !a.Drained {
+			s.held = new(drain)
+			s.halt() // an attempt in progress may have tested the previous version
+		}
+		if a.Watched && m.intervalOf(s) > IntervalMin {
+			// With a check_interval of a minute, the release would wait that long for a result.
+			// resume starts the check again, with the short interval.
+			s.halt()
+		}
+	}
+	since := time.Now()
+	if old.Deploying {
+		since = old.since
+	}
+	m.releases[service] = releasing{a, since}
+	m.resume()
+	m.announceLater()
+}
+
+// noteRelease adds r to s. isReturning reports that the service has not passed since a drain.
+func (s *Status) noteRelease(r releasing, isReturning bool) {
+	handler := servicetag.InstallHandler
+	if r.Held {
+		handler = servicetag.HeldInstallHandler
+	}
+	switch {
+	case r.Drained && r.Deploying && !r.Held:
+		s.Drain = cmp.Or(s.Drain, release.DrainReason)
+	case r.Drained:
+		s.Drain = cmp.Or(s.Drain, release.HoldReason)
+	}
+	if r.Deploying && (r.Drained || isReturning) {
+		// Once the service is back, a failure during -healthy-for is an outage, and no longer a
+		// deploy.
+		s.noteDeploy(&drain{handler: handler, since: r.since})
+	}
+}
+
+// addVersions adds the tags release_NAME and reverting_NAME to announced for each service. The
+// caller holds mu.
+func (m *Monitor) addVersions(announced map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
+		key, version := servicetag.Name(name).VersionKey(), m.releases[name].Version
+		if own, isSet := announced[key]; isSet && version != "" && own != version {
+			m.log.PrintfLimitedFor(key, "version tag", journal.Warn, "agent",
+				"The tag %s hides the version that serf release has installed; remove it from the configuration, or with serf tags -delete", key)
+		}
+		m.addTag(announced, key, version, "only serf release -list shows the version")
+	}
+	// These come last, so that they never take the room of a version.
+	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
+		m.addTag(announced, servicetag.Name(name).RevertKey(), m.releases[name].Reverting, "the web page does not name the version that has failed")
+	}
+}

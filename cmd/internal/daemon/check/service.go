@@ -1,0 +1,228 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"serf/agent/shared/procgroup"
+	"serf/transport/sockerr"
+)
+
+// The number of results in a row that change the state of a service.
+const failuresToDown, passesToUp = 3, 2
+
+// Status is the state of a check.
+type Status struct {
+	// Name is the name of the service.
+	Name string
+	// Up reports that the service counts as working. It is false while the check is paused, and
+	// until its first result.
+	Up bool
+	// Paused reports that the check does not run, because the tag port_NAME has no port.
+	Paused bool
+	// Reason is why the service is not up, or why the last attempt has failed although it is.
+	// Otherwise it is empty.
+	Reason string
+	// TimedOut reports that Reason is a timeout. The service may then only be busy.
+	TimedOut bool
+	// PassedAt is the start of the last attempt that passed, or the zero time.
+	PassedAt time.Time
+	// FailedAt is the end of the last attempt that failed, and DownAt that of the last one after
+	// which the service was down. Both are zero without such an attempt.
+	FailedAt, DownAt time.Time
+	// ExitedAt is the end of the last attempt that got a refused connection, status 502, or a server
+	// error after a redirect, but after which the service still counted as up. It is zero without
+	// such an attempt.
+	ExitedAt time.Time
+	// Drain is why the service is announced as down whatever its check finds: the value of the tag
+	// drain_NAME, or the reason of the drain of a run. It is empty unless the service is
+	// drained. The check goes on, and the other fields have its results.
+	//
+	// To tell the kinds of drains apart, use Maintenance and Deploy.
+	Drain string
+	// Maintenance is the reason in the tag drain_NAME. It is empty only without that tag, or while
+	// the check is paused.
+	Maintenance string
+	// Deploy is the handler for which "serf run" has drained the service, and DeploySince is when.
+	// They stay set after the script, until the service is back or the run stops waiting for that.
+	Deploy      string
+	DeploySince time.Time
+}
+
+// noResult is the reason of a check whose first attempt has not ended.
+const noResult = "no result yet"
+
+// IsDown reports whether the check has found the service down. A paused check, or one without a
+// result, is neither up nor down.
+func (s Status) IsDown() bool { return !s.Up && !s.Paused && s.Reason != noResult }
+
+// String returns "up", or the state with its reason, such as "down: status 503" or
+// "drained: disk (up)".
+func (s Status) String() string {
+	if s.Drain != "" {
+		return fmt.Sprintf("drained: %s (%s)", quote(s.Drain), s.result())
+	}
+	return s.result()
+}
+
+func (s Status) result() string {
+	switch {
+	case s.Up:
+		return "up"
+	case s.IsDown():
+		return "down: " + s.Reason
+	}
+	return s.Reason
+}
+
+// service is a check with its state. Monitor.mu guards all fields except busy.
+type service struct {
+	check  Check
+	port   uint16 // 0: paused
+	status Status
+	// key is that of the announced tag. It is empty from the end of a pause to the first result,
+	// so that a service that returns is announced once, and only if it was tested.
+	key     string
+	settled bool   // there was a result since the check or its port has changed
+	against int    // results in a row that contradict status.Up
+	held    *drain // this drain has ended, and the service stays down until an attempt passes
+	// hurriedAt is when the service, while up, last failed an attempt that a command had sped up.
+	hurriedAt time.Time
+	// passedWith is the redirect of the last attempt that passed. It is empty if that had none.
+	passedWith redirect
+	// hasWorked reports that an attempt has reached the path, and has passed there.
+	hasWorked bool
+
+	// These are what was logged last.
+	drain      string
+	redirected bool
+	cause      cause
+
+	stop context.CancelFunc // ends the attempts; nil if there are none
+	busy chan struct{}      // holds a value during an attempt
+}
+
+// newService returns a service that stays announced until its first result.
+func newService(c Check) *service {
+	return &service{check: c, key: c.keys().PortKey(), status: Status{Name: c.name, Reason: noResult}, busy: make(chan struct{}, 1)}
+}
+
+// halt ends the attempts.
+func (s *service) halt() {
+	if s.stop != nil {
+		s.stop()
+		s.stop = nil
+	}
+}
+
+// reset makes the next result count immediately. The announced tag stays until then.
+func (s *service) reset() {
+	s.halt()
+	s.settled, s.against, s.redirected, s.hasWorked = false, 0, false, false
+	s.status = Status{Name: s.check.name, Reason: noResult}
+}
+
+// follow takes the port from tags. It reports whether this has paused the check.
+func (s *service) follow(tags map[string]string) (paused bool) {
+	wasPaused := s.status.Paused
+	if port := s.check.port(tags); port != s.port {
+		s.port = port
+		s.reset()
+	}
+	if s.port == 0 {
+		s.key, s.status.Paused, s.status.Reason = "", true, "paused "+s.check.pauseReason(tags)
+	}
+	return s.status.Paused && !wasPaused
+}
+
+// record applies the result of an attempt that began at start. It reports whether the service has
+// gone up or down, or has its first result.
+//
+// One slow response must not take a server out of the load balancer, so the state changes only
+// after failuresToDown failures or passesToUp passes in a row.
+func (s *service) record(start time.Time, failure error) (changed bool) {
+	passed := failure == nil
+	needed, key := passesToUp, s.check.keys().PortKey()
+	if passed {
+		s.status.PassedAt = start
+	} else {
+		s.status.Reason, s.status.TimedOut = failure.Error(), errors.Is(failure, errTimeout)
+		needed, key = failuresToDown, s.check.keys().DownKey()
+	}
+
+	if passed == s.status.Up {
+		s.against = 0
+	} else {
+		s.against++
+	}
+	// After a start or a change of the check, no state is known, so the first result decides.
+	changed = !s.settled || s.against >= needed
+	if changed {
+		s.status.Up, s.key = passed, key
+		s.settled, s.against = true, 0
+	}
+
+	if !passed {
+		s.status.FailedAt = time.Now()
+	}
+	if !s.status.Up {
+		s.status.DownAt = time.Now()
+	}
+	// With RestartSec=2, a service that has crashed usually fails only one attempt.
+	if s.status.Up && showsExit(failure) {
+		s.status.ExitedAt = time.Now()
+	}
+	if passed && s.status.Up {
+		s.status.Reason, s.status.TimedOut, s.held = "", false, nil
+	}
+	return changed
+}
+
+// showsExit reports whether a failure means that the service is not running. A web server on the
+// same host reports that with status 502.
+func showsExit(failure error) bool {
+	return sockerr.Refused(failure) || errors.Is(failure, badStatus(http.StatusBadGateway))
+}
+
+// errTimeout is the failure of an attempt that has reached its time limit.
+var errTimeout = errors.New("no result")
+
+// attemptFunc is the type of Check.attempt.
+type attemptFunc func(Check, context.Context, netip.AddrPort) error
+
+// within returns the result of attempt, or an error after the timeout. It does not wait for a
+// program that cannot be killed, as under sudo or on a hung file system, and starts no attempt
+// until that has exited. The time that an earlier program has to exit is not part of the timeout.
+//
+// The service counts as down meanwhile. Processes that a program leaves behind are killed after
+// every attempt, unless they were started through su.
+func (s *service) within(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
+	select {
+	case s.busy <- struct{}{}:
+	case <-time.After(max(timeout, procgroup.EndTimeout)):
+		return errors.New("an earlier attempt has processes that have not exited")
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() {
+		result <- attempt(ctx)
+		<-s.busy
+	}()
+	select {
+	case err := <-result:
+		// An error after the deadline, such as "signal: terminated", is only an effect of the
+		// timeout.
+		if deadline, _ := ctx.Deadline(); err == nil || time.Now().Before(deadline) {
+			return err
+		}
+	case <-ctx.Done():
+	}
+	return fmt.Errorf("%w after %v", errTimeout, timeout)
+}

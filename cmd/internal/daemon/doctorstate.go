@@ -1,0 +1,187 @@
+package daemon
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"serf/agent"
+	"serf/agent/doctor"
+	"serf/agent/journal"
+	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/daemon/check"
+	"serf/cmd/internal/daemon/config"
+	"serf/cmd/internal/daemon/handler"
+	"serf/cmd/internal/display"
+)
+
+// This file has the findings of serf doctor about the parts of the process around the member.
+
+// stateChecks returns what is wrong with the running agent. loaded is the configuration on disk, or
+// nil if that cannot be used.
+func (a *agentProcess) stateChecks(loaded *config.Config) (checks []doctor.Check) {
+	if loaded != nil {
+		checks = a.changeChecks(*loaded)
+	} else {
+		checks = append(a.restartRisks(*a.applied.Load()), restartRisk("the agent would exit after a restart, because its configuration has errors",
+			`see the findings "config"`))
+	}
+	return slices.Concat(checks, a.tagsFileChecks(), handlerChecks(a.handlers.Status(), time.Now()), a.localFindings(),
+		a.memberFindings(a.agent.Members()))
+}
+
+// localFindings returns the findings about the services, releases and rendered files of this agent.
+func (a *agentProcess) localFindings() []doctor.Check {
+	releases, view := a.releases.Statuses(), a.agent.View()
+	return slices.Concat(serviceChecks(a.checks.Statuses()), redirectChecks(a.checks), releaseChecks(releases),
+		versionTagChecks(releases, view.Local.Tags), a.rendered.checks(), a.rendered.tagChecks(view.Local.Tags, view.Members),
+		valueChecks(a.values.Status()))
+}
+
+// verdictFindings returns the findings about this agent that count for its verdict.
+func (a *agentProcess) verdictFindings() []doctor.Check {
+	return append(a.localFindings(), currentHandlerChecks(a.handlers.Status(), time.Now())...)
+}
+
+// currentHandlerChecks is handlerChecks without the finding about dropped events. That finding never
+// expires, so one burst of events would spoil the verdict until the agent restarts.
+func currentHandlerChecks(handlers []handler.Status, now time.Time) []doctor.Check {
+	handlers = slices.Clone(handlers)
+	for i := range handlers {
+		handlers[i].Dropped = 0
+	}
+	return handlerChecks(handlers, now)
+}
+
+// memberFindings returns the findings about the services that members announce.
+func (a *agentProcess) memberFindings(members []*agent.Member) []doctor.Check {
+	return slices.Concat(otherServices(members, a.agent.Name()), idleDrains(members))
+}
+
+const (
+	// handlerHungAfter is how long a handler may run, and handlerBlockingAfter how long while
+	// events wait for it.
+	handlerHungAfter     = time.Minute
+	handlerBlockingAfter = 5 * time.Second
+	// runHungAfter replaces handlerHungAfter for "serf run", because deploys take some time.
+	runHungAfter = 5 * time.Minute
+	// handlerBehindAfter is how long an event may wait for a handler that does not hang.
+	handlerBehindAfter = time.Minute
+	// handlerFailuresAgeMax is how long failures are reported after the handler has succeeded
+	// again.
+	handlerFailuresAgeMax = 10 * time.Minute
+)
+
+// handlerChecks returns the findings about event handlers. They are named by their filters, because
+// scripts may contain secrets.
+func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Check) {
+	const seeEvents = "see the manual: reference/doctor.md#events-and-handlers"
+	var runs uint64
+	isHung := false
+	blocked := 0 // events whose own handler is idle, so that they wait for another one
+	for _, h := range handlers {
+		runs += h.Runs
+		if h.RunningSince.IsZero() {
+			blocked += h.Queued
+		}
+	}
+	for _, h := range handlers {
+		warn := func(remedy, format string, args ...any) {
+			text := fmt.Sprintf("the handler for %s ", journal.QuoteUnprintable(h.Filters)) + fmt.Sprintf(format, args...)
+			checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.Warn, Text: text, Remedy: remedy})
+		}
+		const debug = `if it wrote any output, the log of the agent has it after "script output"; serf info shows the script`
+		failsOften := h.Failed > 1 && 2*h.Failed >= h.Runs && now.Sub(h.LastFailure) < handlerFailuresAgeMax
+		if h.FailedInRow > 0 || failsOften {
+			warn(debug, "has failed in %d of %d runs, last %v ago: %s", h.Failed, h.Runs, now.Sub(h.LastFailure).Round(time.Second), h.LastError)
+		}
+		running, waiting, limit := now.Sub(h.RunningSince), h.Queued+blocked, handlerHungAfter
+		if h.ForRun {
+			limit = runHungAfter
+		}
+		blocksEvents := running > handlerBlockingAfter && waiting > 0
+		if h.Stuck {
+			isHung = true
+			warn(`the log of the agent names them after "cannot be killed"; `+seeEvents,
+				"should have ended, but has processes that cannot be killed; it is busy, and a drain of its run lasts, until they exit")
+		} else if !h.RunningSince.IsZero() && (running > limit || blocksEvents) {
+			isHung = true
+			warn("if it hangs, set handler_timeout, reload the agent, and then end its process",
+				"has been running for %v; events that wait: %d", running.Round(time.Second), waiting)
+		}
+		if h.Dropped > 0 {
+			warn(seeEvents, "is too slow: %d of its events were dropped", h.Dropped)
+		}
+	}
+	for _, h := range handlers {
+		if age := now.Sub(h.WaitingSince); !isHung && !h.WaitingSince.IsZero() && age > handlerBehindAfter {
+			checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.Warn, Remedy: seeEvents,
+				Text: fmt.Sprintf("the handler for %s is %v behind; events that wait: %d",
+					journal.QuoteUnprintable(h.Filters), age.Round(time.Second), h.Queued)})
+		}
+	}
+	if len(checks) == 0 && runs > 0 {
+		checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.OK, Text: "the last run of each event handler has succeeded"})
+	}
+	return checks
+}
+
+// serviceChecks returns a finding for each service whose check fails, unless it is drained.
+func serviceChecks(services []check.Status) (checks []doctor.Check) {
+	for _, s := range services {
+		if s.IsDown() && s.Drain == "" {
+			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Remedy: "repair the service, or correct its check",
+				Text: fmt.Sprintf("%s is announced as down: %s", journal.QuoteUnprintable(s.Name), s.Reason)})
+		}
+	}
+	return checks
+}
+
+// redirectChecks returns a finding for each service whose check passes only with a redirect. Django
+// redirects to HTTPS before it loads any view, so a broken version would be released everywhere.
+func redirectChecks(m *check.Monitor) (checks []doctor.Check) {
+	// The method is not a part of the API of package check.
+	targets := m.ForRuns().(interface{ Redirects() map[string]string }).Redirects()
+	for _, name := range slices.Sorted(maps.Keys(targets)) {
+		checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn,
+			Text:   fmt.Sprintf("the check of %s passes only with a redirect to %s, so a broken version may pass too", name, targets[name]),
+			Remedy: "see the manual: checks.md#choosing-a-check"})
+	}
+	return checks
+}
+
+// otherServices returns the finding about the services that other members announce as down, once
+// for each of these members. Drains for maintenance and for a run do not count.
+func otherServices(members []*agent.Member, self string) (checks []doctor.Check) {
+	const shownMax = 5
+	down := make(map[string][]string) // members by service
+	for _, m := range members {
+		if m.Name == self || m.Status != agent.StatusAlive {
+			continue
+		}
+		isAffected := false
+		for _, s := range servicetag.Tags(m.Tags).Services() {
+			if s.IsOutage() {
+				down[s.Name], isAffected = append(down[s.Name], journal.QuoteUnprintable(m.Name)), true
+			}
+		}
+		if isAffected {
+			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Member: m.Name, Address: m.Addr.String(),
+				Remedy: "serf info on such a member shows the reason, under checks"})
+		}
+	}
+	var texts []string
+	for _, service := range slices.Sorted(maps.Keys(down)) {
+		texts = append(texts, journal.QuoteUnprintable(service)+" on "+display.First(down[service], shownMax, ", "))
+	}
+	return withText(checks, "other members announce services as down: "+display.First(texts, shownMax, "; "))
+}
+
+// withText sets the text of the entries that members have for a shared finding.
+func withText(checks []doctor.Check, text string) []doctor.Check {
+	for i := range checks {
+		checks[i].Text = text
+	}
+	return checks
+}

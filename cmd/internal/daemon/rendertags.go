@@ -1,0 +1,167 @@
+package daemon
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"serf/agent"
+	"serf/agent/doctor"
+	"serf/agent/journal"
+	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/display"
+)
+
+// This file has the findings of serf doctor about the tags lists_NAME of this agent.
+
+// shownFilesMax limits the files that one finding names.
+const shownFilesMax = 5
+
+const seeConfirmations = "see the manual: troubleshooting.md#a-load-balancer-does-not-confirm-a-drain"
+
+// tagChecks returns a finding for each tag lists_NAME, and for each one that is missing.
+func (f *renderedFiles) tagChecks(tags servicetag.Tags, members []*agent.Member) (checks []doctor.Check) {
+	files := f.filesByService()
+	for _, service := range tags.Lists() {
+		checks = append(checks, f.checkTag(service, tags.ListFile(service), files[service], serversOf(service, members)))
+	}
+	for _, service := range slices.Sorted(maps.Keys(files)) {
+		// A list for Munin or memcached needs no tag.
+		hasVersion := func(t servicetag.Tags) bool { return t.Service(service).Version != "" }
+		servers := serversOf(service, members)
+		if tags.ListFile(service) == "" && slices.ContainsFunc(servers, hasVersion) {
+			// The agent cannot know which of several files a load balancer reads.
+			for _, r := range files[service] {
+				checks = append(checks, f.missingTag(service, r.File, len(files[service]), servers))
+			}
+		}
+	}
+	return checks
+}
+
+// serversOf returns the tags of the alive members that offer a service.
+func serversOf(service string, members []*agent.Member) (servers []servicetag.Tags) {
+	for _, m := range members {
+		if tags := servicetag.Tags(m.Tags); m.Status == agent.StatusAlive && tags.IsServer(service) {
+			servers = append(servers, tags)
+		}
+	}
+	return servers
+}
+
+// isAnyUp reports whether a release would wait for load balancers. A server that is down has no
+// requests to lose, and installs without them.
+func isAnyUp(service string, servers []servicetag.Tags) bool {
+	return slices.ContainsFunc(servers, func(t servicetag.Tags) bool { return t.Service(service).IsUp() })
+}
+
+func hasFile(reports []*renderReport, file string) bool {
+	return slices.ContainsFunc(reports, func(r *renderReport) bool { return r.isNamedBy(file) })
+}
+
+// checkTag returns the finding about a tag that is set. lists has a report for each file with a
+// list of the service.
+func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, servers []servicetag.Tags) doctor.Check {
+	key := servicetag.Name(service).ListsKey()
+	tag := journal.QuoteUnprintable(key + "=" + file)
+	c := doctor.Check{ID: "render", Result: doctor.Warn}
+	switch err := f.confirmDrain(file, service, "", false, false); {
+	case err == nil:
+		c.Result, c.Text = doctor.OK, "this load balancer can confirm the drains of releases ("+tag+")"
+		var others []string
+		for _, r := range lists {
+			if !r.isNamedBy(file) {
+				others = append(others, journal.QuoteUnprintable(r.File))
+			}
+		}
+		if len(others) > 0 {
+			c.Text += "; they do not wait for the list in " + display.First(others, shownFilesMax, ", ")
+		}
+	case len(servers) == 0:
+		// With lists_web for the service http, releases go ahead without this load balancer.
+		c.Text = fmt.Sprintf("the tag %s protects no release: this agent knows no server of the service %q, and cannot confirm drains: %v",
+			tag, service, err)
+		c.Remedy = "if the tag names no service of yours: serf tags -delete " + journal.ShellWord(key) + "; " + seeConfirmations
+	case !isAnyUp(service, servers) && hasFile(lists, file):
+		// On a new site, the file waits for its first server, which the first release brings.
+		c.Text = fmt.Sprintf("no server of %s is up, so a release needs no confirmation now; this load balancer cannot confirm drains yet (%s): %v",
+			journal.QuoteUnprintable(service), tag, err)
+		c.Remedy = "release a version that works, or repair the service; run serf doctor again"
+	default:
+		when := ""
+		if !isAnyUp(service, servers) {
+			when = " once a server is up,"
+		}
+		c.Text = fmt.Sprintf("releases of %s fail,%s because this load balancer cannot confirm drains (%s): %v",
+			journal.QuoteUnprintable(service), when, tag, err)
+		c.Remedy = f.otherFiles(service, file, lists) + seeConfirmations
+	}
+	return c
+}
+
+// otherFiles returns the steps that correct a tag whose file has no list of the service, each
+// followed by "; ". They name only files whose drains can be confirmed.
+func (f *renderedFiles) otherFiles(service, file string, lists []*renderReport) (remedy string) {
+	if hasFile(lists, file) {
+		return ""
+	}
+	for _, r := range lists {
+		if value := f.shortName(r.File); f.confirmDrain(value, service, "", false, false) == nil {
+			remedy += fmt.Sprintf("if the load balancer reads %s instead: serf tags -set %s; ",
+				journal.ShellWord(r.File), journal.ShellWord(servicetag.Name(service).ListsKey()+"="+value))
+		}
+	}
+	return remedy
+}
+
+// missingTag returns the finding about a service that has releases and a list in file, but no tag.
+// files is the number of files with such a list.
+func (f *renderedFiles) missingTag(service, file string, files int, servers []servicetag.Tags) doctor.Check {
+	key, value := servicetag.Name(service).ListsKey(), f.shortName(file)
+	c := doctor.Check{ID: "render", Result: doctor.Warn,
+		Text: fmt.Sprintf("releases of %s do not wait until %s has dropped a server, because this agent lacks the tag %s",
+			journal.QuoteUnprintable(service), journal.QuoteUnprintable(file), journal.QuoteUnprintable(key))}
+	if files > 1 {
+		c.Text += fmt.Sprintf("; %d files have such a list, and the tag can name only one", files)
+	}
+	c.Remedy = "if a load balancer reads that file: serf tags -set " + journal.ShellWord(key+"="+value) +
+		"; see the manual: load-balancers.md#prepare-a-load-balancer"
+	switch err := f.confirmDrain(value, service, "", false, false); {
+	case err != nil && !isAnyUp(service, servers):
+		c.Text += fmt.Sprintf("; this load balancer cannot confirm drains yet: %v", err)
+	case err != nil:
+		c.Text += fmt.Sprintf("; with that tag, they would fail now: %v", err)
+		c.Remedy = "first correct why they would fail; " + c.Remedy
+	}
+	return c
+}
+
+// filesByService returns for each service one report on each file with its list, sorted by file.
+func (f *renderedFiles) filesByService() map[string][]*renderReport {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	reports := f.credible()
+	slices.SortFunc(reports, func(a, b *renderReport) int { return strings.Compare(a.File, b.File) })
+	files := make(map[string][]*renderReport)
+	for _, r := range reports {
+		for service := range r.Lists {
+			if known := files[service]; len(known) == 0 || known[len(known)-1].File != r.File {
+				files[service] = append(known, r)
+			}
+		}
+	}
+	return files
+}
+
+// shortName returns the last element of path, or all of it if that would name another file too.
+func (f *renderedFiles) shortName(path string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	name := filepath.Base(path)
+	if slices.ContainsFunc(f.reports, func(r *renderReport) bool { return r.File != path && r.isNamedBy(name) }) {
+		return path
+	}
+	return name
+}

@@ -1,0 +1,58 @@
+package daemon
+
+import (
+	"fmt"
+	"strconv"
+
+	"serf/agent/doctor"
+	"serf/agent/httpapi"
+	"serf/agent/journal"
+	"serf/cmd/internal/daemon/values"
+)
+
+// This file shows the state of the shared values in serf info, serf doctor and the metrics.
+
+// addValueStats adds the group "values" if the agent uses any.
+func addValueStats(groups map[string]map[string]string, s values.Status) {
+	if !s.InUse && s.SaveErr == nil {
+		return
+	}
+	group := map[string]string{"count": strconv.Itoa(s.Values), "ready": strconv.FormatBool(s.IsUsable)}
+	if s.SaveErr != nil {
+		group["file_error"] = s.SaveErr.Error()
+	}
+	groups["values"] = group
+}
+
+func valueChecks(s values.Status) (checks []doctor.Check) {
+	add := func(result doctor.Result, remedy, format string, args ...any) {
+		checks = append(checks, doctor.Check{ID: "values", Result: result, Text: fmt.Sprintf(format, args...), Remedy: remedy})
+	}
+	if s.SaveErr != nil {
+		add(doctor.Warn, "see the manual: values.md#is-the-change-safe",
+			"this agent cannot save values in %s: %s", journal.QuoteUnprintable(s.Path), journal.QuoteUnprintable(s.SaveErr.Error()))
+	}
+	if s.Damaged != "" {
+		add(doctor.Warn, "see the manual: values.md#after-a-restart",
+			"the values file was damaged at the start, and is kept as %s", journal.QuoteUnprintable(s.Damaged))
+	}
+	if s.InUse && !s.IsUsable {
+		add(doctor.Warn, "correct what the other findings report", "this agent has not received the values of its cluster")
+	}
+	if s.Values > 0 && s.Path == "" {
+		add(doctor.Warn, "see the manual: values.md#is-the-change-safe", "this agent does not save values, because it has no snapshot")
+	}
+	if len(checks) == 0 && s.InUse {
+		add(doctor.OK, "", "values on this agent: %d", s.Values)
+	}
+	return checks
+}
+
+func collectValueMetrics(e *httpapi.Exposition, s values.Status) {
+	e.Gauge("serf_values", "Values that this agent has.").Sample(float64(s.Values))
+	failing := 0.0
+	if s.SaveErr != nil {
+		failing = 1
+	}
+	e.Gauge("serf_values_file_failing", "Whether this agent fails to save its values.").Sample(failing)
+}

@@ -1,0 +1,247 @@
+package render
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+
+	"serf/agent/shared/file"
+)
+
+// liveFile is the file that the program reads. It normally has the latest text. While that text is
+// withdrawn, it has the last text that the program has loaded, so that the program can restart.
+//
+// The loop and the reloader use a liveFile concurrently.
+type liveFile struct {
+	path string
+
+	mu     sync.Mutex
+	latest *content // nil until the loop has a text
+	good   *content // last loaded, or found at the start; nil if it is unknown
+	// held is what the file has during a withdrawal and its retries, and is otherwise nil. The loop
+	// does not write then, so that the result of a reload belongs to a known text.
+	held  *content
+	cause cause
+	// isUntried reports that the template was edited while this command was not running, or without
+	// a reload, and that the program has not loaded a text since.
+	isUntried bool
+	rights    *file.Rights // and mode are for a file that has to be created
+	mode      fs.FileMode
+}
+
+// content is a text of the file, or its absence.
+type content struct {
+	text     []byte
+	isAbsent bool
+}
+
+// cause is what is known about the reloads that have failed since the last success.
+type cause int
+
+const (
+	causeUnknown cause = iota
+	causeText          // the program has loaded the good text after it rejected a later one
+	causeOther         // the good text has failed too
+	causeBoot          // as causeOther, but the program may be starting, and the template is untried
+)
+
+// rejection is the stored form of causeText. After a reboot, the program may start later than this
+// command, and no reload could then prove the cause again.
+type rejection struct {
+	Template, Restored string // digests
+}
+
+// replaceFile is replaced by tests, to simulate a full disk.
+var replaceFile = file.ReplaceShared
+
+// equal reports false if either is nil.
+func (c *content) equal(other *content) bool {
+	return c != nil && other != nil && c.isAbsent == other.isAbsent && bytes.Equal(c.text, other.text)
+}
+
+func (c *content) digest() string {
+	if c.isAbsent {
+		return "absent"
+	}
+	return digest(c.text)
+}
+
+func digest(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) }
+
+// read returns nil if the file cannot be read.
+func (f *liveFile) read() *content {
+	text, err := file.Read(f.path, textBytesMax)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return &content{text, err != nil}
+}
+
+// open takes the present file as the good text. s is the stored state, and template the source of
+// the template in use.
+func (f *liveFile) open(s *state, template string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	found := f.read()
+	if found == nil {
+		return
+	}
+	wasRestored := s.Rejected != nil && s.Rejected.Restored == found.digest()
+	if found.isAbsent && len(s.InFile) > 0 && !wasRestored {
+		return // the program may still use the deleted list, and would lose it in a reload
+	}
+	f.good = found
+	f.isUntried = s.Loaded != "" && s.Loaded != digest([]byte(template))
+	if wasRestored && s.Rejected.Template == digest([]byte(template)) {
+		f.cause, f.held = causeText, found
+	}
+}
+
+// rejection returns what open needs after a restart, or nil unless the text is at fault.
+func (f *liveFile) rejection(template string) *rejection {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.cause != causeText {
+		return nil
+	}
+	return &rejection{Template: digest([]byte(template)), Restored: f.good.digest()}
+}
+
+// contains reports whether the file has text, or would have it if it were not held.
+func (f *liveFile) contains(text []byte) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	found := f.read()
+	if found.equal(f.held) {
+		found = f.latest
+	}
+	return found.equal(&content{text: text})
+}
+
+// set makes text the latest one, and writes it unless the file is held.
+func (f *liveFile) set(text []byte, rights *file.Rights, mode fs.FileMode) (err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	next := &content{text: text}
+	f.rights, f.mode = rights, mode
+	if f.held == nil {
+		err = f.write(next)
+	}
+	if err == nil || f.read().equal(next) {
+		f.latest = next
+	}
+	return err
+}
+
+// write leaves a file alone that already has c.
+func (f *liveFile) write(c *content) error {
+	if f.read().equal(c) {
+		return nil
+	}
+	if !c.isAbsent {
+		return replaceFile(f.path, c.text, f.rights, f.mode)
+	}
+	target, err := file.Target(f.path) // a symbolic link belongs to the user
+	if err != nil {
+		return err
+	}
+	return os.Remove(target)
+}
+
+// errNoText is the error of offer for a command that has started with a rejected template, and has
+// not executed that yet.
+var errNoText = errors.New("the template was rejected earlier, and has not produced a text since")
+
+// hold writes c, and keeps the loop from replacing it.
+func (f *liveFile) hold(c *content) error {
+	// An error can follow the replacement, when the directory is synced.
+	if err := f.write(c); err != nil && !f.read().equal(c) {
+		return err
+	}
+	f.held = c
+	return nil
+}
+
+// offer puts the latest text into a file that is held, and returns that text. It is nil before the
+// first text.
+func (f *liveFile) offer() (*content, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.held == nil {
+		return f.latest, nil
+	}
+	if f.latest == nil {
+		return nil, errNoText
+	}
+	return f.latest, wrap(f.hold(f.latest), "cannot write %s", f.path)
+}
+
+// release returns the file to the loop, with the latest text. If that cannot be written, the file
+// stays held, and the next offer reports the error.
+func (f *liveFile) release() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.held != nil && f.hold(f.latest) == nil {
+		f.held = nil
+	}
+}
+
+// withdraw restores the good text after a reload of failed, and reports whether it has done so. It
+// does nothing if there is no other text to try.
+func (f *liveFile) withdraw(failed *content) (bool, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if failed.equal(f.good) {
+		f.cause = causeOther
+		return false, nil
+	}
+	if f.good == nil || failed == nil {
+		return false, nil
+	}
+	err := f.hold(f.good)
+	return err == nil, err
+}
+
+// noteLoaded takes the result of offer after a successful reload.
+func (f *liveFile) noteLoaded(c *content) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cause, f.isUntried = causeUnknown, false
+	if c != nil {
+		f.good = c
+	}
+}
+
+func (f *liveFile) knownCause() cause {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.cause
+}
+
+func (f *liveFile) setCause(c cause) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cause = c
+}
+
+// noteBothFailed sets the cause after the good text has failed too, and returns it.
+func (f *liveFile) noteBothFailed(mayBeBooting bool) cause {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cause = causeOther
+	if mayBeBooting && f.isUntried {
+		f.cause = causeBoot
+	}
+	return f.cause
+}
+
+// forgetCause lets the next failure decide anew, without waiting for the program to start.
+func (f *liveFile) forgetCause() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cause, f.isUntried = causeUnknown, false
+}

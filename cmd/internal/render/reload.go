@@ -1,0 +1,297 @@
+package render
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/shared/procgroup"
+)
+
+// validateReload finds what can never work. The pid file may be missing, as during a boot.
+func validateReload(command, pidFile string) error {
+	if runtime.GOOS == "windows" {
+		if pidFile != "" {
+			return errors.New("-pid-file is not supported on Windows")
+		}
+		return nil
+	}
+	if info, err := os.Stat(pidFile); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("invalid -pid-file %q: want a regular file", pidFile)
+	}
+	if command == "" {
+		return nil
+	}
+	// After "-reload $UNSET", the command is the next flag. The syntax test would accept it.
+	if strings.IndexAny(command, "-+") == 0 {
+		return fmt.Errorf("invalid -reload %q: want a command, but the shell would take it for an option", command)
+	}
+	if output, err := procgroup.SyntaxTest(command).CombinedOutput(); err != nil {
+		return fmt.Errorf("invalid -reload %q: %w", command, tail(output).explain(err))
+	}
+	return nil
+}
+
+// reloader runs the reload command, one at a time, until it has succeeded for the latest file.
+type reloader struct {
+	command, pidFile string
+	timing           timing
+	file             *liveFile
+	requests         chan struct{} // holds a value while a reload is pending
+	latest           atomic.Uint64 // the number of the last request
+	results          chan reloadResult
+
+	// idle is the program after the last reload. It is zero if a load may be in progress: at the
+	// start, because the previous command may have begun one, and after a failure.
+	idle processes
+	// undecided is the program before the first of two reloads for the latest file, if that has
+	// not ended in time.
+	undecided *processes
+	// unconfirmed is the program before a reload that it has accepted for the latest file, but has
+	// not completed in time. It is nil if there is no such reload.
+	unconfirmed *processes
+	// bootsUntil is when awaitProgram gives up. It is zero once a reload has succeeded.
+	bootsUntil time.Time
+}
+
+// reloadResult is the result of an attempt, or the problem of one that is still in progress.
+type reloadResult struct {
+	request uint64
+	err     error
+}
+
+func newReloader(o Options, t timing) *reloader {
+	return &reloader{
+		command: o.Reload, pidFile: o.PIDFile, timing: t, file: &liveFile{path: o.Out},
+		requests: make(chan struct{}, 1), results: make(chan reloadResult),
+	}
+}
+
+// request asks for a reload. One that is in progress does not count: it may have read the old file.
+func (r *reloader) request() {
+	r.latest.Add(1)
+	notify(r.requests)
+}
+
+// isLatest reports whether no reload was requested after the attempt of result began.
+func (r *reloader) isLatest(result reloadResult) bool { return result.request == r.latest.Load() }
+
+// serve handles requests until ctx ends.
+func (r *reloader) serve(ctx context.Context) {
+	var retry <-chan time.Time
+	var result reloadResult
+	backoff := newBackoff(r.timing)
+	r.bootsUntil = time.Now().Add(r.timing.boot)
+	for r.awaitAttempt(ctx, result, retry) {
+		latest := r.latest.Load()
+		if result.request != latest {
+			r.forgetLateLoads()
+		}
+		result.request = latest
+		result.err = r.attempt(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		send(ctx, r.results, result)
+		retry = nil
+		if delay := backoff.after(result.err); result.err != nil {
+			retry = time.After(delay)
+		}
+	}
+}
+
+// forgetLateLoads is called when the file changes. A load that ends late has read an earlier text,
+// and another such load may follow.
+func (r *reloader) forgetLateLoads() { r.undecided, r.unconfirmed = nil, nil }
+
+// awaitAttempt waits until an attempt is due after the last one, and reports whether ctx is still
+// active.
+func (r *reloader) awaitAttempt(ctx context.Context, last reloadResult, retry <-chan time.Time) bool {
+	var looks <-chan time.Time
+	rejected, isRejected := errors.AsType[*rejectedLoad](last.err)
+	if isRejected {
+		// The delay can be minutes, and the operator reloads HAProxy after the repair.
+		ticker := time.NewTicker(r.timing.poll)
+		defer ticker.Stop()
+		looks = ticker.C
+	}
+	var previous []int
+	for runningAt := time.Now(); ; {
+		select {
+		case <-r.requests:
+			if !r.isLatest(last) { // otherwise the last attempt has covered this request
+				return true
+			}
+		case <-looks:
+			p, _ := lookAt(r.pidFile)
+			if p.pid != 0 {
+				runningAt = time.Now()
+			}
+			// Without a master process, the file is empty for a moment of the operator's reload. A
+			// load at that moment would leave two processes, one of them with a stale list.
+			hasExited := p.pid == 0 && time.Since(runningAt) >= r.timing.childTimeout
+			found := p.newSince(rejected.before)
+			if hasExited || p.hasLoaded(found, previous) {
+				return true
+			}
+			previous = found
+		case <-retry:
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// reload makes the program load the file. HAProxy ignores the signal while it starts or reloads.
+// Its next child then has an older list, and proves only that the earlier load has ended. If a load
+// may be in progress, the command therefore runs twice.
+//
+// With a pid file, that is so at the start, after a failure or a restart of the load balancer, and
+// while another list with a pid file in the same directory is being reloaded. On Linux, reload
+// also waits up to reloadTimeout while HAProxy or nginx is loading.
+func (r *reloader) reload(ctx context.Context) error {
+	if r.pidFile == "" {
+		return r.runCommand(ctx)
+	}
+	overlaps, unmark := markReload(r.pidFile)
+	defer unmark()
+	old, _ := r.settle(ctx) // the command may start the process
+	hasLoaded := r.undecided != nil && old.continues(*r.undecided) && len(old.newSince(*r.undecided)) > 0
+	isKnownIdle := hasLoaded || old.continues(r.idle)
+	mayBeLoading := overlaps || old.isLoading || !isKnownIdle
+	r.idle, r.undecided = processes{}, nil
+	if r.unconfirmed != nil {
+		return r.confirm(ctx, old)
+	}
+	if mayBeLoading {
+		next, err := r.renew(ctx, old, &r.undecided)
+		if err != nil {
+			return err
+		}
+		old = next
+	}
+	next, err := r.renew(ctx, old, &r.unconfirmed)
+	if err == nil {
+		r.idle = next
+	}
+	return err
+}
+
+// renew runs the command, and waits for a new process. If none comes, it stores old in late, so
+// that the next attempt can recognise one that comes later.
+func (r *reloader) renew(ctx context.Context, old processes, late **processes) (processes, error) {
+	if err := r.load(ctx, old); err != nil {
+		return processes{}, err
+	}
+	next, err := r.awaitNew(ctx, old)
+	if err != nil {
+		*late = &old
+	}
+	return next, err
+}
+
+// confirm completes a reload that was not confirmed in time. Any process that is new since then has
+// the latest file. Starting over would never succeed with a program whose load takes that long.
+func (r *reloader) confirm(ctx context.Context, now processes) error {
+	if len(now.newSince(*r.unconfirmed)) == 0 {
+		// The load is still in progress, or has failed.
+		if err := r.load(ctx, now); err != nil {
+			return err
+		}
+	}
+	_, err := r.awaitNew(ctx, *r.unconfirmed)
+	if err == nil {
+		r.unconfirmed = nil
+	}
+	return err
+}
+
+// load runs the command for a program that has the processes old.
+func (r *reloader) load(ctx context.Context, old processes) error {
+	err := r.runCommand(ctx)
+	// Without a master process, the command itself is the load, and fails with it.
+	if err != nil && isHAProxy(old.pid) && strings.Contains(err.Error(), "cannot bind socket") {
+		return &rejectedLoad{err, old}
+	}
+	return err
+}
+
+// runCommand leaves background processes alone, because the command may start the load balancer.
+func (r *reloader) runCommand(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, r.timing.reloadTimeout)
+	defer cancel()
+	cmd := shellCommand(r.command)
+	var output tail
+	cmd.Stdout, cmd.Stderr = &output, &output
+	pipes, err := procgroup.Collect(cmd)
+	if err != nil {
+		return err
+	}
+	program, err := procgroup.Start(limited, cmd)
+	if err != nil {
+		pipes.Finish(0, nil)
+		return err
+	}
+	defer procgroup.IfStuck(limited, func() {
+		send(ctx, r.results, reloadResult{err: errors.New("the command is hung and cannot be killed" + procgroup.FormatIDs(program.Remaining()))})
+	})()
+	killed, err := program.Wait(limited)
+	pipes.Finish(r.timing.tick, procgroup.Discard)
+	switch {
+	case killed:
+		return output.explain(fmt.Errorf("the command was ended after %v", r.timing.reloadTimeout))
+	case err == nil:
+		return nil
+	}
+	return output.explain(err)
+}
+
+// settle looks at the program when it is no longer known to be loading, or after reloadTimeout.
+func (r *reloader) settle(ctx context.Context) (processes, error) {
+	for began := time.Now(); ; {
+		p, err := lookAt(r.pidFile)
+		if !p.isLoading || time.Since(began) >= r.timing.reloadTimeout || !sleep(ctx, r.timing.tick) {
+			return p, err
+		}
+	}
+}
+
+// awaitNew waits for a process that old lacks.
+func (r *reloader) awaitNew(ctx context.Context, old processes) (processes, error) {
+	deadline := time.Now().Add(r.timing.childTimeout)
+	var previous []int
+	for wasLate := false; ; {
+		p, err := r.settle(ctx)
+		found := p.newSince(old)
+		if p.hasLoaded(found, previous) {
+			return p, nil
+		}
+		// A slow load ends after the deadline, and its process still needs the second look.
+		isLate := !time.Now().Before(deadline)
+		needsLook := !isLate || (len(found) > 0 && !wasLate)
+		previous, wasLate = found, isLate
+		if needsLook && sleep(ctx, r.timing.tick) {
+			continue
+		}
+		switch {
+		case err != nil:
+			return p, fmt.Errorf("-pid-file: %w", err)
+		case p.isLoading:
+			return p, fmt.Errorf("the process in %s is still loading after %v", r.pidFile, r.timing.reloadTimeout)
+		case isStopped(p.pid):
+			// It has not tried to load, so neither its log nor its configuration has the cause.
+			return p, fmt.Errorf("the process in %s is stopped, as by SIGSTOP", r.pidFile)
+		}
+		err = fmt.Errorf("the process in %s has no new child after %v; see the log of that program", r.pidFile, r.timing.childTimeout)
+		if isHAProxy(p.pid) {
+			err = &rejectedLoad{err, old}
+		}
+		return p, err
+	}
+}

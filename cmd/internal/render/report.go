@@ -1,0 +1,119 @@
+package render
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"serf/agent/journal"
+	"serf/cmd/internal/render/serverlist"
+)
+
+// The levels of log lines. Problems are shown in the alphabetical order of their levels.
+const levelErr, levelWarn, levelInfo = "ERR", "WARN", "INFO"
+
+// reporter writes the log, and keeps the problems that last. It does without a journal, which would
+// drop lines when thousands of servers change together.
+type reporter struct {
+	w        io.Writer
+	remind   time.Duration
+	problems map[string]*problem // by subject
+}
+
+type problem struct {
+	level, text     string
+	since, loggedAt time.Time
+}
+
+func (r *reporter) printf(level, format string, args ...any) {
+	logf(r.w, level, format, args...)
+}
+
+// logf writes a log line with one call of w.
+func logf(w io.Writer, level, format string, args ...any) {
+	fmt.Fprintf(w, "%s [%s] render: %s\n", time.Now().Format(journal.TimeLayout), level, fmt.Sprintf(format, args...))
+}
+
+// change logs a decision about a server, with one of the phrases in verdicts.go.
+func (r *reporter) change(key string, c serverlist.Change, phrase string) {
+	addr := c.Addr.String()
+	if key == membersKey || c.Addr.Port() == 0 {
+		addr = c.Addr.Addr().String()
+	}
+	r.printf(levelInfo, "%s: %s (%s) %s: %s", label(key), journal.QuoteUnprintable(c.Name), addr, phrase, c.Reason)
+}
+
+// set notes the problem of a subject, or its end if err is nil. It logs the beginning, each new
+// cause, and the end.
+func (r *reporter) set(subject, level string, err error) {
+	p := r.problems[subject]
+	switch {
+	case err != nil && (p == nil || p.level != level):
+		r.problems[subject] = &problem{level, err.Error(), time.Now(), time.Now()}
+		r.printf(level, "%v", err)
+	case err != nil:
+		if withoutDigits(p.text) != withoutDigits(err.Error()) {
+			r.printf(level, "%v", err)
+		}
+		p.text = err.Error()
+	case p != nil:
+		delete(r.problems, subject)
+		r.printf(levelInfo, "resolved: %s", p.text)
+	}
+}
+
+// withoutDigits removes the times, ports and process IDs that differ in each attempt.
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
+}
+
+// drop removes the problem of a subject without calling it resolved.
+func (r *reporter) drop(subject string) { delete(r.problems, subject) }
+
+// repeat logs the problems again that have lasted for another interval.
+func (r *reporter) repeat(now time.Time) {
+	for _, p := range r.sorted() {
+		if now.Sub(p.loggedAt) >= r.remind {
+			p.loggedAt = now
+			r.printf(p.level, "%s (for %v)", p.text, now.Sub(p.since).Round(time.Second))
+		}
+	}
+}
+
+// summary returns all problems in one line, or "".
+func (r *reporter) summary() string {
+	var texts []string
+	for _, p := range r.sorted() {
+		texts = append(texts, fmt.Sprintf("[%s] %s", p.level, p.text))
+	}
+	return strings.Join(texts, " ")
+}
+
+// first returns the problem of the first of the subjects that has one, or "".
+func (r *reporter) first(subjects ...string) string {
+	for _, subject := range subjects {
+		if p := r.problems[subject]; p != nil {
+			return p.text
+		}
+	}
+	return ""
+}
+
+func (r *reporter) sorted() []*problem {
+	return slices.SortedFunc(maps.Values(r.problems), func(a, b *problem) int {
+		return cmp.Or(strings.Compare(a.level, b.level), strings.Compare(a.text, b.text))
+	})
+}
+
+// wrap puts a text before err, unless that is nil.
+func wrap(err error, format string, args ...any) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
+}

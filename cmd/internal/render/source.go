@@ -1,0 +1,274 @@
+package render
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"serf/agent"
+	"serf/agent/journal"
+	"serf/agent/rpc"
+	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/render/serverlist"
+)
+
+// pollsApart is the least ratio of the interval of quick polls to their duration.
+const pollsApart = 10
+
+// source reads the views of the agent. It selects members itself, because a member that is not
+// selected can still take over the address of a server.
+type source struct {
+	connect     func(context.Context) (*rpc.Client, error)
+	filters     map[string]*regexp.Regexp // by tag
+	client      *rpc.Client               // nil: not connected
+	connections int
+
+	last          reading   // of the last poll that has succeeded
+	askedAt       time.Time // when that poll began
+	before, after summary   // the members of last were read between them
+}
+
+// reading is the result of one poll.
+type reading struct {
+	view serverlist.View
+	at   time.Time
+	err  error // why the view is not trusted
+	// isRefused reports that the first agent that the command meets belongs to another user. That is
+	// probably how the host is set up, so the list would never follow the cluster again. Once the
+	// right agent has responded, such a server is an impostor, and goes when that agent returns.
+	isRefused bool
+	// isRated reports that the agent rates its view. HashiCorp Serf does not, and logs an error for
+	// each command that it lacks.
+	isRated   bool
+	isAwaited bool // see isAwaited
+	// version is the same for two readings only if they have the same content. It is 0 without a view.
+	version int
+}
+
+func (r reading) hasContentOf(other reading) bool {
+	a, b := r.view, other.view
+	a.Members, b.Members = nil, nil
+	return reflect.DeepEqual(a, b) && fmt.Sprint(r.err) == fmt.Sprint(other.err) &&
+		slices.EqualFunc(r.view.Members, other.view.Members, serverlist.Member.Equal)
+}
+
+func newSource(o Options) (*source, error) {
+	s := &source{connect: o.Connect, filters: map[string]*regexp.Regexp{}}
+	for key, expr := range o.Tags {
+		re, err := rpc.CompileFilter(expr)
+		if err != nil {
+			return nil, fmt.Errorf("invalid -tag %q: %w", key+"="+expr, err)
+		}
+		s.filters[key] = re
+	}
+	return s, nil
+}
+
+// follow polls until ctx ends. readings has room for one value, and always gets the latest: the
+// polls must go on while a slow disk blocks their receiver.
+//
+// The command polls each second, and more often during a release that waits for it.
+func (s *source) follow(ctx context.Context, t timing, readings chan reading) {
+	var deployAt time.Time
+	for last, interval := time.Now(), t.poll; sleep(ctx, interval-time.Since(last)); {
+		last = time.Now()
+		r := s.poll(ctx)
+		if r.isAwaited {
+			deployAt = last
+		}
+		interval = t.poll
+		if last.Sub(deployAt) < t.deploy {
+			// The next server of the release will wait until this command has seen its drain.
+			// A poll of thousands of members takes long, and must not keep the agent busy.
+			interval = min(t.poll, max(t.deployPoll, pollsApart*time.Since(last)))
+		}
+		if ctx.Err() != nil {
+			return // the poll was interrupted
+		}
+		replace(readings, r)
+		if r.isRefused {
+			return
+		}
+	}
+}
+
+// isAwaited reports whether a member is in the deploy of a service whose drains this host confirms.
+func isAwaited(v serverlist.View) bool {
+	self := slices.IndexFunc(v.Members, func(m serverlist.Member) bool { return m.Name == v.Self })
+	if self < 0 {
+		return false
+	}
+	return slices.ContainsFunc(servicetag.Tags(v.Members[self].Tags).Lists(), func(service string) bool {
+		return slices.ContainsFunc(v.Members, func(m serverlist.Member) bool {
+			return m.Status == "alive" && servicetag.Tags(m.Tags).Service(service).InDeploy
+		})
+	})
+}
+
+func (s *source) poll(ctx context.Context) reading {
+	r, err := s.read(ctx)
+	if err != nil {
+		s.close()
+		r = reading{err: fmt.Errorf("cannot get the members from the agent: %w", err)}
+		r.isRefused = s.connections == 0 && errors.Is(err, rpc.ErrOtherUser)
+	}
+	r.at = time.Now()
+	return r
+}
+
+func (s *source) read(ctx context.Context) (r reading, err error) {
+	if s.client == nil {
+		s.client, err = s.connect(ctx)
+		if err != nil {
+			return r, err
+		}
+		s.connections++
+	}
+	askedAt := time.Now()
+	before, err := s.readSummary(ctx)
+	if err != nil {
+		return r, err
+	}
+	if s.isCurrent(before) {
+		s.askedAt = askedAt
+		return s.last, nil
+	}
+	members, err := s.client.Members(ctx)
+	if err != nil {
+		return r, err
+	}
+	// The agent can join or lose its cluster between two requests, so the view is rated twice.
+	after, err := s.readSummary(ctx)
+	if err != nil {
+		return r, err
+	}
+	r = s.newReading(before, members, after)
+	if r.isRated {
+		if err := s.markForced(ctx, r.view.Members); err != nil {
+			return r, err
+		}
+	}
+	r.version = s.last.version
+	if !r.hasContentOf(s.last) {
+		r.version++
+	}
+	s.last, s.before, s.after, s.askedAt = r, before, after, askedAt
+	return r, nil
+}
+
+// summary is what a reading takes from the statistics of the agent.
+type summary struct {
+	connection   int
+	generation   string // of the members; empty if the agent does not report it
+	name, state  string // HashiCorp Serf has no state
+	isUnanswered bool
+	suspects     map[string]string // never nil
+}
+
+func (s *source) readSummary(ctx context.Context) (summary, error) {
+	read := s.client.Stats
+	if s.after.connection == s.connections && s.after.generation != "" {
+		read = s.client.ViewStats // Stats includes a verdict about all members
+	}
+	stats, err := read(ctx)
+	score, _ := strconv.Atoi(stats["serf"]["health_score"]) // 0 if the agent has none
+	return summary{
+		connection: s.connections, generation: stats["view"]["generation"], name: stats["agent"]["name"],
+		state: stats["view"]["state"], isUnanswered: score > 0, suspects: maps.Collect(maps.All(stats["suspects"])),
+	}, err
+}
+
+// isCurrent reports whether s.last is still what the agent would send. A summary includes the
+// connection, because an agent that has restarted uses the same generations again.
+func (s *source) isCurrent(now summary) bool {
+	return now.generation != "" && reflect.DeepEqual(now, s.before) && reflect.DeepEqual(now, s.after)
+}
+
+func (s *source) newReading(before summary, members []rpc.Member, after summary) (r reading) {
+	for _, state := range []string{before.state, after.state} {
+		if state != "" && state != agent.ViewJoined.String() {
+			r.err = fmt.Errorf("the view of the agent is doubtful (%s); run serf doctor", journal.QuoteUnprintable(state))
+		}
+	}
+	r.isRated = after.state != ""
+	r.view = serverlist.View{
+		Trusted: r.err == nil, Unanswered: after.isUnanswered, Self: after.name, Connection: after.connection,
+		Members: make([]serverlist.Member, len(members)),
+	}
+	for i, m := range members {
+		ip, _ := netip.AddrFromSlice(m.Addr) // the rule ignores an invalid address
+		// The agent may report the failure between two requests. The check must not stop then.
+		isSuspect := before.suspects[m.Name] != "" || after.suspects[m.Name] != ""
+		r.view.Members[i] = serverlist.Member{
+			Name: m.Name, Addr: netip.AddrPortFrom(ip.Unmap(), m.Port), Status: m.Status,
+			Suspect: isSuspect, Tags: m.Tags, Excluded: !s.selects(m.Tags),
+		}
+	}
+	r.isAwaited = isAwaited(r.view)
+	return r
+}
+
+// markForced sets WasForced of the members. "serf force-leave" can follow a failure before the next
+// poll, and the member would look like one that restarts.
+func (s *source) markForced(ctx context.Context, members []serverlist.Member) error {
+	hadFailed := map[string]bool{} // for the members that were not alive in the last poll
+	for _, m := range s.last.view.Members {
+		if m.Status != "alive" {
+			hadFailed[m.Name] = m.Status == "failed" || m.WasForced
+		}
+	}
+	newlyLeft := map[string]*serverlist.Member{}
+	for i := range members {
+		m := &members[i]
+		if m.Status != "left" {
+			continue
+		}
+		wasForced, isKnown := hadFailed[m.Name]
+		m.WasForced = wasForced
+		if !isKnown {
+			newlyLeft[m.Name] = m
+		}
+	}
+	if len(newlyLeft) == 0 || s.askedAt.IsZero() {
+		return nil
+	}
+	failures, err := s.client.Failures(ctx)
+	for _, f := range failures {
+		// After an earlier failure, the member has returned, because the last poll found it alive.
+		if m := newlyLeft[f.Member]; m != nil && f.Time.After(s.askedAt) {
+			m.WasForced = true
+		}
+	}
+	return err
+}
+
+func (s *source) selects(tags map[string]string) bool {
+	for key, re := range s.filters {
+		if !re.MatchString(tags[key]) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *source) close() {
+	if s.client != nil {
+		_ = s.client.Close()
+		s.client = nil
+	}
+}
+
+// isRejection reports whether err means that the connection flags do not fit the agent.
+func isRejection(err error) bool {
+	remote, isRemote := errors.AsType[*rpc.RemoteError](err)
+	_, isWrongCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	return isWrongCertificate || (isRemote && remote.IsFinal())
+}

@@ -1,0 +1,101 @@
+package render
+
+import (
+	"context"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/cmd/internal/render/serverlist"
+	"serf/sim/testutil"
+)
+
+// storedState is a file of version 1. An upgrade of the package must be able to read it.
+const storedState = `{"Version":1,"Services":{"http":{"Ready":true,"Last":[{"Name":"a","Addr":"10.0.0.1:80"}],
+"Known":{"a":{"Name":"a","Addr":"[fd00::1]:80","Tags":{"t":"7"},"Gossip":"[fd00::1]:7946","Claim":"announced",
+"Left":false,"Seen":"2026-01-01T00:00:00Z","Needed":"2026-01-01T00:00:00Z","Passes":true}}}},
+"Hosts":{"Ready":true,"Known":{"b":{"Name":"b","Addr":"10.0.0.2:7946","Seen":"2026-01-01T00:00:00Z"}}}}`
+
+// stateReader returns a function that renders a stored state without an agent.
+func stateReader(t testing.TB) func(content string) (text string, _ error) {
+	l, err := layoutOf(t, allFields+`{{range members}}{{.Node}} {{.Address}} x 1`+"\n{{end}}")
+	testutil.Require(t, err)
+	c, err := parseChecks([]string{"http=tcp"})
+	testutil.Require(t, err)
+	return func(content string) (string, error) {
+		r := renderer{checks: c, layout: l, state: newState(c, nil), log: &reporter{w: io.Discard, problems: map[string]*problem{}}}
+		r.samplers = newSamplers(c, fastTiming)
+		err := r.state.decode([]byte(content))
+		d := r.decide(time.Date(2026, 1, 1, 1, 0, 0, 0, time.UTC), serverlist.View{}, true)
+		r.accept(l.fill(context.Background(), d.input))
+		if r.page == nil {
+			return "", err
+		}
+		return string(r.page.text), err
+	}
+}
+
+func TestOnlyAValidStateIsUsed(t *testing.T) {
+	read := stateReader(t)
+	text, err := read(storedState)
+	testutil.Require(t, err)
+	testutil.Want(t, "text", text, "a [fd00::1]:80 7 7\nb 10.0.0.2 x 1\n")
+	for _, tt := range []struct{ old, new, want string }{
+		{`"Version":1`, `"Version":2`, "unknown version"},
+		{`"Version":1`, `"Version":1,"Tags":{"zone":"a"}`, "another -tag"},
+		{`::1]:80`, `::1%; x]:80`, "invalid"},
+		{`10.0.0.1:80`, ``, "invalid"},
+		{`10.0.0.2:7946`, ``, "invalid"},
+		{`"Known":{`, `"Known":{"x":null,`, "invalid"},
+		{`"Services":{`, `"Services":{"x":null,`, "invalid"},
+	} {
+		text, err := read(strings.Replace(storedState, tt.old, tt.new, 1))
+		wantError(t, err, tt.want)
+		testutil.Want(t, "text", text, "")
+	}
+}
+
+func FuzzState(f *testing.F) {
+	f.Add(storedState)
+	read := stateReader(f)
+	f.Fuzz(func(t *testing.T, content string) {
+		text, err := read(content)
+		if (err != nil && text != "") || !safeLines.MatchString(text) {
+			t.Errorf("got %q, %v", text, err)
+		}
+	})
+}
+
+// The files in testdata/release are a template with all examples of the previous release, and the
+// state and the output that this release has written for it.
+func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
+	const dir = "testdata/release/"
+	c := checks{"http": nil, "memcached": nil, "new": nil}
+	s := newState(c, nil)
+	testutil.Require(t, s.load(dir+"state.json"))
+	r := renderer{checks: c, state: s, log: &reporter{w: io.Discard}}
+	r.samplers = newSamplers(c, fastTiming)
+	input := r.decide(s.Hosts.Known["web3"].Seen, serverlist.View{}, true).input
+	textOf := func(path string) string {
+		l, err := readLayout(t.Context(), path, c, time.Hour)
+		testutil.Require(t, err)
+		p, err := l.fill(t.Context(), input)
+		testutil.Require(t, err)
+		return string(p.text)
+	}
+	wantFile(t, dir+"out", textOf(dir+"template"))
+	examples, _ := filepath.Glob("../../serf/dist/render/*.tmpl")
+	examples = slices.DeleteFunc(examples, func(path string) bool { return filepath.Base(path) == "wireguard.tmpl" }) // it is newer
+	testutil.Want(t, "examples", len(examples), 7)
+	// An upgrade gives sites that use the examples directly this line, and no other change.
+	added := regexp.MustCompile(`(?m)^  timeout check .*\n`)
+	for _, path := range examples {
+		if text := added.ReplaceAllString(textOf(path), ""); !strings.Contains(textOf(dir+"template"), text) {
+			t.Errorf("%s gives a new text:\n%s", path, text)
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package render
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"serf/cmd/internal/render/serverlist"
+)
+
+// What the log says about a server. Only the first two claim that the file follows the rule.
+const (
+	isListed         = "is listed"
+	isNotListed      = "is not listed"
+	staysListed      = "stays listed for now"
+	wouldBeListed    = "would be listed"
+	wouldNotBeListed = "would not be listed"
+)
+
+func phraseOfRule(listed bool) string {
+	if listed {
+		return isListed
+	}
+	return isNotListed
+}
+
+// verdicts holds the latest decision about each server, and logs it when the file shows it. A write
+// can be seconds away or fail, and a list keeps its last servers although the rule takes them out.
+type verdicts struct {
+	byServer map[serverKey]*verdict
+	// The arguments of the last report. It is repeated only if they or the decisions have changed.
+	file, next *page
+	isStuck    bool
+	isOutdated bool
+}
+
+type serverKey struct{ list, member string }
+
+type verdict struct {
+	serverlist.Change
+	logged string // the phrase; empty if this decision has not been logged
+}
+
+func (v *verdicts) add(changes []change) {
+	if v.byServer == nil {
+		v.byServer = map[serverKey]*verdict{}
+	}
+	for _, c := range changes {
+		v.byServer[serverKey{c.key, c.Name}], v.isOutdated = &verdict{Change: c.Change}, true
+	}
+}
+
+// report logs what has become true. file is the page that the file has, and next is the page of the
+// latest decisions; each is nil if it is unknown. isStuck reports that the file cannot be updated.
+func (v *verdicts) report(log *reporter, s *state, file, next *page, isStuck bool) {
+	if !v.isOutdated && file == v.file && next == v.next && isStuck == v.isStuck {
+		return
+	}
+	v.file, v.next, v.isStuck, v.isOutdated = file, next, isStuck, false
+	inFile, inNext := file.addresses(), next.addresses()
+	keys := slices.SortedFunc(maps.Keys(v.byServer), func(a, b serverKey) int {
+		return cmp.Or(strings.Compare(a.list, b.list), strings.Compare(a.member, b.member))
+	})
+	for _, key := range keys {
+		d := v.byServer[key]
+		addr, isInFile := inFile[key]
+		_, isInNext := inNext[key]
+		phrase := ""
+		isOmittedByNext := next != nil && !isInNext
+		switch {
+		case file != nil && !d.Listed && !isInFile, d.Listed && isInFile && addr == d.Addr:
+			phrase = phraseOfRule(d.Listed)
+		case !d.Listed && isInFile && (isInNext || isStuck):
+			phrase = staysListed
+		case d.Listed && (isStuck || isOmittedByNext):
+			phrase = wouldBeListed // or the template does not use the service
+		case isStuck:
+			phrase = wouldNotBeListed
+		}
+		if phrase != "" && phrase != d.logged {
+			log.change(key.list, d.Change, phrase)
+			d.logged = phrase
+		}
+		if phrase != "" && !isInFile && !isInNext && !s.knows(key) {
+			delete(v.byServer, key)
+		}
+	}
+}
+
+// addresses returns the servers that the template has got. p may be nil.
+func (p *page) addresses() map[serverKey]netip.AddrPort {
+	if p == nil {
+		return nil
+	}
+	if p.addrs != nil {
+		return p.addrs // each step needs them during a deploy
+	}
+	p.addrs = map[serverKey]netip.AddrPort{}
+	for key, servers := range p.given {
+		for _, s := range servers {
+			p.addrs[serverKey{key, s.Name}] = s.Addr
+		}
+	}
+	return p.addrs
+}
+
+// knows reports whether the rule still has an entry for a server.
+func (s *state) knows(key serverKey) bool {
+	if key.list == membersKey {
+		_, isKnown := s.Hosts.Known[key.member]
+		return isKnown
+	}
+	return s.Services[key.list].Known[key.member] != nil
+}

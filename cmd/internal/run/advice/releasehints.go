@@ -1,0 +1,219 @@
+package advice
+
+import (
+	"maps"
+	"slices"
+
+	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/run/runcmd"
+	"serf/cmd/internal/run/wire"
+)
+
+// Hints returns the hints about the results of a release.
+func (r Release) Hints() []Line {
+	return slices.Concat(
+		lines(r.missedRollback()),
+		NoReplyHints(r.Results), lines(r.unsupported(), r.drained(), r.tooFew()), r.prune(), lines(r.unwritable(), r.unanswered()),
+		r.silentBalancers(), r.balancers(),
+		lines(r.maintenance(), r.hung(), r.nextStep()),
+	)
+}
+
+// missedRollback is for the silent servers of a rollback. If only the agent hangs, load balancers
+// keep sending requests to the bad version.
+func (r Release) missedRollback() Line {
+	s := r.Summary
+	// Unless the rollback's version is the wanted one, a restarted agent would not install it.
+	if !s.IsRollback || !s.Committed || s.Cause.Superseded {
+		return Line{}
+	}
+	names := members(r.Results, func(result runcmd.Result) bool {
+		_, isDrained := r.Drains[result.Member]
+		isSilent := result.Outcome == wire.Unreachable || (isLostInInstall(result) && !s.Cause.Interrupted)
+		return isSilent && !isDrained && !hasRestarted(result)
+	})
+	if len(names) == 0 {
+		return Line{}
+	}
+	return linef("restart the agent on %s, or stop the application there, which may still get requests without this rollback", listNames(names))
+}
+
+// isLostInInstall reports whether the outcome is unknown for no other known reason than silence.
+func isLostInInstall(r runcmd.Result) bool {
+	c := r.Cause
+	hasOtherReason := c.BrokeLate || c.MayGoOn || c.Overtaken || c.Unconfirmed || c.Reverted || c.MemberLeft
+	return r.Outcome == wire.Unknown && !hasOtherReason
+}
+
+// unsupported does not suggest maintenance, because such a server would not catch up after it.
+func (r Release) unsupported() Line {
+	names := members(r.Results, hasOutcome(wire.Unsupported))
+	if len(names) == 0 {
+		return Line{}
+	}
+	return linef("on %s, start this program's agent with release_file and a handler release:%s; see the manual: reference/release.md#the-handler",
+		listNames(names), r.Service)
+}
+
+// drained is for a release that cannot start without a server in maintenance. The drain may have
+// been forgotten, and the other way out, -min-up=0, would cause an outage.
+func (r Release) drained() Line {
+	key := servicetag.Name(r.Service).DrainKey()
+	var drains []string
+	for _, name := range slices.Sorted(maps.Keys(r.Drains)) {
+		isMissingCanary := r.Summary.ExitStatus == exitNotStarted && slices.Contains(r.Canaries, name)
+		if r.Summary.TooFew || isMissingCanary {
+			drains = append(drains, name+" ("+key+"="+r.Drains[name]+")")
+		}
+	}
+	if len(drains) == 0 {
+		return Line{}
+	}
+	undrain := serf(EndMaintenance, "tags").option("-delete").argument(key)
+	return linef("if the maintenance of %s is over, run this there and repeat: %s", listNames(drains), undrain)
+}
+
+func (r Release) tooFew() Line {
+	isAvailable := func(r runcmd.Result) bool { return r.Outcome == wire.Skipped && r.Detail == "" }
+	switch {
+	case !r.Summary.TooFew:
+		return Line{}
+	case !slices.ContainsFunc(r.Results, isAvailable): // no value of -min-up helps
+		return linef("bring a server back, or end its maintenance")
+	case r.MinUp > 1:
+		return linef("add or bring back servers, or lower -min-up if fewer can carry the load")
+	}
+	return linef("add or bring back a server; only if %s may be down during the install, use -min-up=0", r.Service)
+}
+
+// prune omits a server that has failed after its script, because the release may be the cause.
+func (r Release) prune() []Line {
+	names := members(r.Results, func(r runcmd.Result) bool {
+		return r.Outcome == wire.Unreachable && (hasFailed(r) || hasLeft(r))
+	})
+	return forEach(names, func(name string) Line {
+		return linef("if %s is gone for good, run %s", name, r.pruneCommand(PruneServer, name))
+	})
+}
+
+func (c Call) pruneCommand(purpose Purpose, member string) Command {
+	return c.command(purpose, "force-leave").option("-prune").argument(member)
+}
+
+// unwritable does not suggest maintenance, because a host with a full disk cannot store that tag.
+func (r Release) unwritable() Line {
+	names := members(r.Results, func(r runcmd.Result) bool { return r.Cause.Unwritable })
+	if len(names) == 0 {
+		return Line{}
+	}
+	return linef("on %s, free some space or let the agent write release_file; it tries again every few seconds", listNames(names))
+}
+
+func (r Release) unanswered() Line {
+	names := members(r.Results, func(r runcmd.Result) bool { return r.Cause.Unanswered })
+	if len(names) == 0 {
+		return Line{}
+	}
+	return linef("run %s on %s; a firewall may block the TCP port of serf between the servers", serf(DiagnoseServer, "doctor"), listNames(names))
+}
+
+// silentBalancers also names the absent ones that a server has yet to reject, because a result has
+// only the first.
+func (r Release) silentBalancers() []Line {
+	var names []string
+	for _, result := range r.Results {
+		if result.Cause.SilentBalancer != "" {
+			names = append(names, result.Cause.SilentBalancer)
+		}
+	}
+	step := "start the agent on %s, and repeat"
+	switch {
+	case slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Cause.Balancer }):
+		// A load balancer has stopped the release.
+	case r.Summary.IsRollback:
+		step = "start the agent on %s before the next release"
+	default:
+		return nil
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(append(names, r.AbsentBalancers...))))
+	return forEach(names, func(name string) Line {
+		return linef(step+"; if that host is gone for good, run %s", name, r.pruneCommand(PruneBalancer, name))
+	})
+}
+
+// balancers is about the load balancers that reply.
+func (r Release) balancers() []Line {
+	needsRepair := func(r runcmd.Result) bool {
+		return r.Cause.Balancer && !r.Cause.LastServer && !r.Cause.OthersUnreached && r.Cause.SilentBalancer == ""
+	}
+	switch {
+	case slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Cause.OthersUnreached }):
+		// Without the tag of that load balancer, the release would take the site down.
+		return lines(linef("let that load balancer connect to the other servers, and repeat: open their port in the firewall, " +
+			"or make the application listen on the member's address; see the manual: reference/render.md#testing-the-check"))
+	case slices.ContainsFunc(r.Results, needsRepair):
+		untag := serf(UntagBalancer, "tags").option("-delete").argument(servicetag.Name(r.Service).ListsKey())
+		return lines(linef("repair that load balancer, and repeat; to release without it, run %s there; "+
+			"see the manual: troubleshooting.md#a-load-balancer-does-not-confirm-a-drain", untag))
+	case !slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Cause.LastServer }):
+		return nil
+	case r.Batch > 1:
+		return lines(linef("lower -batch, so that each list keeps a server; the -tag of serf render may select only some of the servers"))
+	}
+	return lines(linef("add a server to that list, or check the -tag of its serf render; only if its requests may fail during the install, use -min-up=0"))
+}
+
+// maintenance is for a server that would stop each release, because it was down before. After other
+// failures, the hint would take out one good server for each broken version.
+func (r Release) maintenance() Line {
+	names := members(r.Results, func(result runcmd.Result) bool {
+		hasFailedAgain := (result.Outcome == wire.Failed || result.Outcome == wire.Unhealthy) && !r.WasUp[result.Member]
+		return hasFailedAgain && !result.Cause.Reverted
+	})
+	if len(names) == 0 || r.Summary.Committed || !r.wasAnyUp() {
+		return Line{}
+	}
+	drain := serf(DrainServer, "tags").option("-set").argument(servicetag.Name(r.Service).DrainKey() + "=repair")
+	return linef("if the fault is on %s and not in the version, repair it, or run this there and release again: %s", listNames(names), drain)
+}
+
+func (r Release) hung() Line {
+	names := members(r.Results, func(r runcmd.Result) bool {
+		return r.Outcome == wire.Unknown && r.Cause.MayGoOn && !r.Cause.Reverted
+	})
+	if len(names) == 0 || r.Summary.Cause.Superseded {
+		// The stop might hit the later release, which may be an urgent rollback.
+		return Line{}
+	}
+	return linef("only if a script hangs, end it: %s", r.stop(StopInstall, names...))
+}
+
+// StalledHint returns the hint for a release that has waited long for scripts on the servers. The
+// operator who rolls back may not see the job that has started such a script. A stop without -node
+// would end the waiting release too.
+func (r Release) StalledHint(servers []string) Line {
+	return linef("only if a script hangs on %s, end it from another terminal: %s", listNames(servers), r.stop(StopAwaited, servers...))
+}
+
+// stop returns the command that stops the given servers, or without any the release.
+func (r Release) stop(purpose Purpose, servers ...string) Command {
+	return r.command(purpose, "release").option("-stop").flags(r.serviceFlag()).flags(nodeFlags(servers)...).flags(r.identityFlags()...)
+}
+
+func (r Release) nextStep() Line {
+	switch s := r.Summary; {
+	case s.Cause.Superseded:
+		return linef("wait for the later release, and see its result with %s", r.list())
+	case s.ExitStatus == exitIncomplete:
+		return linef("see which servers have caught up with %s", r.list())
+	case s.ExitStatus == exitFailed && len(s.Installed) > 0 && (s.IsLeased || s.IsRollback):
+		return linef("see what the servers have with %s", r.list())
+	case s.ExitStatus == exitFailed && len(s.Installed) > 0:
+		return linef("release a version that works, because the servers may differ until then; see what they have with %s", r.list())
+	case slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Outcome == wire.Busy && !r.Cause.Unanswered }):
+		return linef("see which servers are installing or down with %s", r.list())
+	case s.ExitStatus == 0 && !s.Committed && !r.DryRun:
+		return linef("to release it on all servers, repeat the command without -node; to end a canary, repeat it with the wanted version")
+	}
+	return Line{}
+}

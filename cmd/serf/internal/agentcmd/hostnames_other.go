@@ -1,9 +1,0 @@
-//go:build !linux
-
-package agentcmd
-
-// Only systemd checks the configuration before a reload.
-
-func publishText(string) (withdraw func()) { return func() {} }
-
-func publishedText(string) string { return "" }

@@ -1,8 +1,0 @@
-//go:build !windows
-
-package agentcmd
-
-import "context"
-
-// runAsService returns false: other service managers start an ordinary process.
-func (Command) runAsService(context.Context) (status int, isService bool) { return 0, false }
