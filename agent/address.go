@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"serf/agent/internal/netaddr"
+	"serf/agent/internal/snapfile"
 	"serf/agent/shared/hostaddr"
-	"serf/agent/shared/snapfile"
 	"serf/transport"
 )
 

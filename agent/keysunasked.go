@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"serf/agent/internal/keystore"
 	"serf/agent/internal/logtext"
 	"serf/agent/journal"
-	"serf/agent/shared/keystore"
 	"serf/eventbus"
 	"serf/membership"
 )

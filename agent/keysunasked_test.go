@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"serf/agent/shared/keystore"
+	"serf/agent/internal/keystore"
 	"serf/eventbus"
 	"serf/sim/testutil"
 	"serf/transport/envelope"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"serf/agent/internal/snapfile"
 	"serf/agent/internal/views"
-	"serf/agent/shared/snapfile"
 	"serf/membership/snapshot"
 )
 

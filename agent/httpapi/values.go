@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"serf/agent/rpc"
-	"serf/cmd/internal/daemon/values/valuetable"
+	"serf/agent/shared/valuetable"
 )
 
 func errNoValues() error {

@@ -3,14 +3,14 @@ package rpc
 import (
 	"context"
 
-	"serf/cmd/internal/daemon/values/valuetable"
+	"serf/agent/shared/valuetable"
 )
 
 // Value is the text of a shared value in its field Value, and the member that has set it in By.
 type Value = valuetable.Value
 
 // ValueResult is the outcome of [Client.SetValue]. For its fields, see
-// [serf/cmd/internal/daemon/values/valuetable.Result].
+// [serf/agent/shared/valuetable.Result].
 type ValueResult = valuetable.Result
 
 // Values has the values that all members share. Its methods are called concurrently.

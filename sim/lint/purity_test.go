@@ -190,7 +190,7 @@ var timesOfDay = []string{
 	"agent/publish.go: l.last.Round",
 	"membership/internal/parttest/parttest.go: time.Date", // the start of tests
 	// Stamps order values. A write exceeds all stamps that its member knows, whatever the clock says.
-	"cmd/internal/daemon/values/valuetable/table.go: now.UnixMilli",
+	"agent/shared/valuetable/table.go: now.UnixMilli",
 	// Stamps order releases. The stamps of the servers correct a clock that is behind.
 	"cmd/internal/run/release/command_survey.go: now.UnixMilli",
 	"cmd/internal/run/release/release.go: now.Add(aheadMax).UnixMilli",

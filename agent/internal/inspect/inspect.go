@@ -10,10 +10,10 @@ import (
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/health"
+	"serf/agent/internal/keystore"
 	"serf/agent/internal/link"
+	"serf/agent/internal/snapfile"
 	"serf/agent/internal/views"
-	"serf/agent/shared/keystore"
-	"serf/agent/shared/snapfile"
 	"serf/membership"
 	"serf/swim"
 	"serf/transport/envelope"

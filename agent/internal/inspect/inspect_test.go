@@ -9,8 +9,8 @@ import (
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/health"
+	"serf/agent/internal/keystore"
 	"serf/agent/internal/views"
-	"serf/agent/shared/keystore"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"serf/agent/internal/health"
+	"serf/agent/internal/keystore"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
-	"serf/agent/shared/keystore"
 	"serf/membership"
 	"serf/sim/testutil"
 	"serf/swim"

@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"serf/agent/internal/keystore"
 	"serf/agent/internal/link"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
-	"serf/agent/shared/keystore"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim/testutil"

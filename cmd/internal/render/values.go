@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"serf/agent/rpc"
-	"serf/cmd/internal/daemon/values/valuetable"
+	"serf/agent/shared/valuetable"
 )
 
 // This file has the template function "value".

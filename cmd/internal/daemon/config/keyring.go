@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"serf/agent"
+	"serf/agent/internal/keystore"
 	"serf/agent/shared/file"
-	"serf/agent/shared/keystore"
 	"serf/transport/envelope"
 )
 

@@ -7,8 +7,8 @@ import (
 	"net/netip"
 	"strings"
 
+	"serf/agent/internal/snapfile"
 	"serf/agent/shared/hostaddr"
-	"serf/agent/shared/snapfile"
 )
 
 // This file handles a network as the value of "advertise". The host may lack an address in it for a

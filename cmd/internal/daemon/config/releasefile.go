@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"serf/agent/internal/releasefile"
 	"serf/agent/shared/diskwait"
+	"serf/cmd/internal/run/releasefile"
 )
 
 // checkReleaseFile returns an error if release_file names the file of another program. A file that

@@ -9,7 +9,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/agent/shared/runlink"
-	"serf/cmd/internal/daemon/values/valuetable"
+	"serf/agent/shared/valuetable"
 	"serf/cmd/internal/run/runhost"
 	"serf/eventbus"
 )

@@ -15,7 +15,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/agent/shared/file"
-	"serf/cmd/internal/daemon/values/valuetable"
+	"serf/agent/shared/valuetable"
 )
 
 const (

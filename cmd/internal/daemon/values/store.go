@@ -24,7 +24,7 @@ import (
 	"serf/agent"
 	"serf/agent/journal"
 	"serf/agent/shared/runlink"
-	"serf/cmd/internal/daemon/values/valuetable"
+	"serf/agent/shared/valuetable"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"serf/agent/agenttest"
 	"serf/agent/journal"
 	"serf/agent/shared/file"
-	"serf/cmd/internal/daemon/values/valuetable"
+	"serf/agent/shared/valuetable"
 	"serf/sim/testutil"
 )
 

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"serf/agent/internal/releasefile"
 	"serf/agent/journal"
 	"serf/agent/shared/file"
 	"serf/cmd/internal/run/release"
+	"serf/cmd/internal/run/releasefile"
 	"serf/cmd/internal/run/runmember"
 	"serf/cmd/internal/run/wire"
 )
