@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/cmd/internal/render/serverlist"
 	"serf/eventbus"
 	"serf/membership"
 )
@@ -26,7 +25,7 @@ type restarts struct {
 // because of the time.
 func (r *restarts) observe(now time.Time, view *agent.View) (hasExpired bool) {
 	before := len(r.leftAt)
-	maps.DeleteFunc(r.leftAt, func(_ string, at time.Time) bool { return now.Sub(at) >= serverlist.RestartWithin })
+	maps.DeleteFunc(r.leftAt, func(_ string, at time.Time) bool { return now.Sub(at) >= membership.RestartWithin })
 	hasExpired = len(r.leftAt) < before
 	if r.last != nil && view.Generation > r.last.Generation {
 		r.compare(now, view)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/cmd/internal/render/serverlist"
 	"serf/eventbus"
+	"serf/membership"
 	"serf/sim/testutil"
 )
 
@@ -23,7 +23,7 @@ func TestMemberKeepsItsNameWhileItMayBeRestarting(t *testing.T) {
 		want  string
 	}{
 		"restart":           {[][]*eventbus.Member{{a(alive), b}, {a(left), b}, {a(left), b}}, time.Minute, "a b"},
-		"retired":           {[][]*eventbus.Member{{a(alive), b}, {a(left), b}, {a(left), b}}, serverlist.RestartWithin, "b"},
+		"retired":           {[][]*eventbus.Member{{a(alive), b}, {a(left), b}, {a(left), b}}, membership.RestartWithin, "b"},
 		"pruned":            {[][]*eventbus.Member{{a(alive), b}, {a(left), b}, {b}}, 0, "b"},
 		"forced to leave":   {[][]*eventbus.Member{{a(failed), b}, {a(left), b}}, 0, "b"},
 		"left long ago":     {[][]*eventbus.Member{{b}, {a(left), b}}, 0, "b"},

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/internal/handlerstatus"
 	"serf/eventbus"
 )
 
@@ -43,7 +42,15 @@ func previousOf(before, after *eventbus.Member) *previousJSON {
 	return &previousJSON{before.Addr.Addr().String(), before.Addr.Port(), validTags(before.Tags)}
 }
 
-// handlerJSON is a handler.Status without the script, which readers must not see.
+// HandlerStatus is the state of an event handler. It lacks the script, which readers must not see.
+type HandlerStatus struct {
+	Filters                   string
+	Runs, Failed, FailedInRow uint64
+	LastError                 string
+	LastFailure, RunningSince time.Time
+	Queued                    int
+}
+
 type handlerJSON struct {
 	Filter       string    `json:"filter"`
 	Runs         uint64    `json:"runs"`
@@ -55,7 +62,7 @@ type handlerJSON struct {
 	Queued       int       `json:"queued"`
 }
 
-func handlersJSON(all []handlerstatus.Status) []handlerJSON {
+func handlersJSON(all []HandlerStatus) []handlerJSON {
 	list := make([]handlerJSON, len(all))
 	for i, s := range all {
 		list[i] = handlerJSON{

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/cmd/internal/daemon/handler"
 	"serf/eventbus"
 )
 
@@ -33,8 +32,8 @@ func withFailures(failures ...agent.Failure) func(*Config) {
 	}
 }
 
-func withHandlers(list ...handler.Status) func(*Config) {
-	return func(c *Config) { c.Handlers = func() []handler.Status { return list } }
+func withHandlers(list ...HandlerStatus) func(*Config) {
+	return func(c *Config) { c.Handlers = func() []HandlerStatus { return list } }
 }
 
 func TestResponsesExplainChangesOfMembers(t *testing.T) {
@@ -73,7 +72,7 @@ func TestStatusCountsEventsThatHandlersHaveMissed(t *testing.T) {
 }
 
 func TestStatusHasHandlersWithoutTheirScripts(t *testing.T) {
-	failing := handler.Status{Filters: "user:deploy", Script: "curl -u secret", Runs: 3, Failed: 2, FailedInRow: 1, LastError: "exit status 1"}
+	failing := HandlerStatus{Filters: "user:deploy", Runs: 3, Failed: 2, FailedInRow: 1, LastError: "exit status 1"}
 	f := newFake(newMember("a", eventbus.StatusAlive))
 	s := serveListener(t, f, listen(t, "127.0.0.1:0"), withHandlers(failing))
 	const want = `"handlers":[{"filter":"user:deploy","runs":3,"failed":2,"failed_in_row":1,"last_error":"exit status 1","queued":0}]`

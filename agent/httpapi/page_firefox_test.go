@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"serf/cmd/internal/daemon/handler"
 	"serf/sim/testutil"
 )
 
@@ -53,7 +52,7 @@ func TestFirefoxUpdatesTwoWindows(t *testing.T) {
 	}
 }
 
-var failingHandler = handler.Status{Filters: "user", Runs: 1, Failed: 1, FailedInRow: 1, LastError: "exit status 1"}
+var failingHandler = HandlerStatus{Filters: "user", Runs: 1, Failed: 1, FailedInRow: 1, LastError: "exit status 1"}
 
 // A browser opens only six connections to a host. These tabs are really hidden, and use real time.
 func TestSevenHiddenTabsDoNotBlockAnEighth(t *testing.T) {

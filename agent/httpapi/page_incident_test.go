@@ -16,7 +16,6 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/verdict"
-	"serf/cmd/internal/daemon/handler"
 	"serf/eventbus"
 )
 
@@ -50,8 +49,8 @@ func TestPageExplainsAnIncident(t *testing.T) {
 	f := newFake(members...)
 	address := serve(t, f, withHandlerConcern,
 		withFailures(agent.Failure{Member: "host0002", Time: now, Cause: agent.CauseStopped, Detail: "its host refused connections"}),
-		withHandlers(handler.Status{Filters: "user:deploy", Runs: 3, Failed: 2, FailedInRow: 2, LastError: "exit status 1", LastFailure: now},
-			handler.Status{Filters: "query", RunningSince: now.Add(-time.Hour), Queued: 7}))
+		withHandlers(HandlerStatus{Filters: "user:deploy", Runs: 3, Failed: 2, FailedInRow: 2, LastError: "exit status 1", LastFailure: now},
+			HandlerStatus{Filters: "query", RunningSince: now.Add(-time.Hour), Queued: 7}))
 	ctx := openPage(t, address, 1440, 900)
 	waitForHeading(ctx, t, handlerHeading)
 	waitForText(ctx, t, "#problems", "Handler for user:deployexit status 1, 2 of 3 runs failed", "still running, 7 events waiting")

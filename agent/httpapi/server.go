@@ -15,7 +15,6 @@ import (
 	"serf/agent"
 	"serf/agent/auth"
 	"serf/agent/internal/control"
-	"serf/agent/internal/handlerstatus"
 	"serf/agent/internal/verdict"
 	"serf/agent/journal"
 	"serf/agent/rpc"
@@ -49,8 +48,8 @@ type Config struct {
 	// Backend executes requests. After its Leave has returned, the process continues long enough to
 	// send the response.
 	Backend rpc.Backend
-	// Handlers is handler.Handlers.Status; nil means that there are no event handlers.
-	Handlers func() []handlerstatus.Status
+	// Handlers returns the state of each event handler; nil means that there are no event handlers.
+	Handlers func() []HandlerStatus
 	// OnRefusal is called before a strict request fails because the view is doubtful, usually
 	// handler.Handlers.NoteRefusal. Calls may be concurrent. It may be nil.
 	OnRefusal func()

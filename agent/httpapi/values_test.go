@@ -2,27 +2,54 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
 	"net/http"
-	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
-	"serf/agent/journal"
 	"serf/agent/rpc"
-	"serf/cmd/internal/daemon/values"
+	"serf/agent/shared/valuetable"
 	"serf/sim/testutil"
 )
 
+// fakeValues is the store of an agent that is alone.
+type fakeValues struct {
+	receipt valuetable.Receipt // of each write
+
+	mu      sync.Mutex
+	table   valuetable.Table
+	changed chan struct{}
+}
+
+func (v *fakeValues) Read(context.Context) (map[string]rpc.Value, <-chan struct{}, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.table.Values(), v.changed, nil
+}
+
+func (v *fakeValues) Write(_ context.Context, name, text string) (rpc.ValueResult, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	next, err := v.table.Write(name, text, "a", time.Now())
+	if err != nil {
+		return rpc.ValueResult{}, err
+	}
+	close(v.changed)
+	v.table, v.changed = next, make(chan struct{})
+	return valuetable.Tally([]string{"a"}, []valuetable.Receipt{v.receipt}), nil
+}
+
 // serveValues returns the URL of the values of a single agent, and its store.
-func serveValues(t *testing.T, snapshot string) (string, *values.Store) {
+func serveValues(t *testing.T, receipt valuetable.Receipt) (string, rpc.Values) {
 	a := startMember(t, "a", "")
-	store := values.Open(a, snapshot, journal.New(journal.Options{}))
-	t.Cleanup(store.Close)
+	store := &fakeValues{receipt: receipt, changed: make(chan struct{})}
 	return serve(t, nil, func(c *Config) { c.Agent, c.Backend, c.Values = a, rpc.ForAgent(a), store }) + "/v1/values", store
 }
 
 func TestValuesOverHTTP(t *testing.T) {
-	url, _ := serveValues(t, filepath.Join(t.TempDir(), "snapshot"))
+	url, _ := serveValues(t, valuetable.Saved)
 	for _, c := range []struct {
 		method, path, body, header string
 		status                     int
@@ -50,14 +77,14 @@ func TestValuesOverHTTP(t *testing.T) {
 }
 
 func TestUnconfirmedValueIsNotASuccess(t *testing.T) {
-	url, _ := serveValues(t, "")
+	url, _ := serveValues(t, valuetable.Received)
 	if response, text := request(t, "PUT", url+"/x", "on", asOperator); response.StatusCode != 502 || !strings.Contains(text, `"unconfirmed"`) {
 		t.Errorf("got %d with %s", response.StatusCode, text)
 	}
 }
 
 func TestClientWaitsForOneValue(t *testing.T) {
-	url, store := serveValues(t, "")
+	url, store := serveValues(t, valuetable.Received)
 	first, _ := request(t, "GET", url+"/x", "")
 	known := "If-None-Match: " + first.Header.Get("ETag")
 	_, err := store.Write(t.Context(), "other", "1")

@@ -166,9 +166,7 @@ func New() Member { return Member{} }`, nil)
 // Go's tools take every importable name for stable, so only a comment can say otherwise.
 func TestPackageCommentsSayWhatIsNotStable(t *testing.T) {
 	const notStable = "API is not stable"
-	paths := importablePackages(t, moduleRoot)
-	paths = slices.DeleteFunc(paths, regexp.MustCompile(`^serf/agent/(check|config|discover|handler|render|run|telemetry|values)$`).MatchString)
-	for _, path := range paths {
+	for _, path := range importablePackages(t, moduleRoot) {
 		folder := strings.TrimPrefix(path, "serf/")
 		if !slices.ContainsFunc(sourceFiles(t, folder), ast.FileExports) {
 			continue

@@ -60,10 +60,10 @@ var countersForTests = map[string]string{
 // counterHolders returns the packages that declare or show counters. The parts of swim and
 // membership count in copies of the types of these two packages.
 func counterHolders(s sources) []string {
-	folders := strings.Fields(`broadcast cmd/internal/daemon eventbus membership membership/coordinate
+	folders := strings.Fields(`broadcast eventbus membership membership/coordinate
 		swim transport`)
 	for folder, files := range s.files {
-		if strings.HasPrefix(folder+"/", "agent/") && slices.ContainsFunc(files, mayHaveCounters) {
+		if includes("agent/... cmd/internal/...", folder) && slices.ContainsFunc(files, mayHaveCounters) {
 			folders = append(folders, folder)
 		}
 	}

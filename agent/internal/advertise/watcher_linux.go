@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Watcher receives the notifications of the kernel about IP addresses.
-type Watcher struct {
+// addrWatcher receives the notifications of the kernel about IP addresses.
+type addrWatcher struct {
 	// C receives a value after addresses were added or removed. Several changes can share one.
 	C <-chan struct{}
 
@@ -16,8 +16,8 @@ type Watcher struct {
 	done chan struct{} // closed when the reader has ended
 }
 
-// New returns a Watcher for the network namespace of this process.
-func New() (*Watcher, error) {
+// newAddrWatcher returns an addrWatcher for the network namespace of this process.
+func newAddrWatcher() (*addrWatcher, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
 	if err != nil {
 		return nil, os.NewSyscallError("socket", err)
@@ -28,14 +28,14 @@ func New() (*Watcher, error) {
 		return nil, os.NewSyscallError("bind", err)
 	}
 	changes := make(chan struct{}, 1)
-	w := &Watcher{C: changes, file: os.NewFile(uintptr(fd), "netlink"), done: make(chan struct{})}
+	w := &addrWatcher{C: changes, file: os.NewFile(uintptr(fd), "netlink"), done: make(chan struct{})}
 	go w.read(changes)
 	return w, nil
 }
 
-// read reports notifications until the Watcher is closed. ENOBUFS means that some were lost, so it
-// is reported like a notification.
-func (w *Watcher) read(changes chan<- struct{}) {
+// read reports notifications until the addrWatcher is closed. ENOBUFS means that some were lost, so
+// it is reported like a notification.
+func (w *addrWatcher) read(changes chan<- struct{}) {
 	defer close(w.done)
 	buf := make([]byte, 4096) // the content is not used, so it may be incomplete
 	for {
@@ -50,7 +50,7 @@ func (w *Watcher) read(changes chan<- struct{}) {
 }
 
 // Close stops the notifications.
-func (w *Watcher) Close() {
+func (w *addrWatcher) Close() {
 	_ = w.file.Close()
 	<-w.done
 }

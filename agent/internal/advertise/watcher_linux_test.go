@@ -28,7 +28,7 @@ func TestChangesAreReportedImmediately(t *testing.T) {
 			return
 		}
 		defer close(done)
-		w, err := New()
+		w, err := newAddrWatcher()
 		if err != nil {
 			t.Error(err)
 			return

@@ -4,11 +4,11 @@ package advertise
 
 import "errors"
 
-// Watcher exists on Linux only.
-type Watcher struct{ C <-chan struct{} }
+// addrWatcher exists on Linux only.
+type addrWatcher struct{ C <-chan struct{} }
 
-// New returns errors.ErrUnsupported.
-func New() (*Watcher, error) { return nil, errors.ErrUnsupported }
+// newAddrWatcher returns errors.ErrUnsupported.
+func newAddrWatcher() (*addrWatcher, error) { return nil, errors.ErrUnsupported }
 
 // Close does nothing.
-func (w *Watcher) Close() {}
+func (w *addrWatcher) Close() {}

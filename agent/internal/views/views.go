@@ -5,11 +5,9 @@ package views
 import (
 	"slices"
 	"sort"
-	"strings"
 	"sync"
 	"sync/atomic"
 
-	"serf/eventbus"
 	"serf/membership"
 )
 
@@ -92,7 +90,7 @@ func (h *History) Present() int {
 	}
 	c := &presentCount{generation: view.Generation}
 	for _, m := range view.Members {
-		if IsPresent(m) {
+		if membership.IsPresent(m) {
 			c.members++
 		}
 	}
@@ -100,25 +98,9 @@ func (h *History) Present() int {
 	return c.members
 }
 
-// Find returns the member with a name, or nil.
-func Find(view *membership.View, name string) *membership.Member {
-	i, found := slices.BinarySearchFunc(view.Members, name, func(m *membership.Member, name string) int {
-		return strings.Compare(m.Name, name)
-	})
-	if !found {
-		return nil
-	}
-	return view.Members[i]
-}
-
-// IsPresent reports whether m is alive or leaving. m may be nil.
-func IsPresent(m *membership.Member) bool {
-	return m != nil && (m.Status == eventbus.StatusAlive || m.Status == eventbus.StatusLeaving)
-}
-
 // HasPeer reports whether another member is alive or leaving.
 func HasPeer(view *membership.View) bool {
 	return slices.ContainsFunc(view.Members, func(m *membership.Member) bool {
-		return IsPresent(m) && m.Name != view.Local.Name
+		return membership.IsPresent(m) && m.Name != view.Local.Name
 	})
 }

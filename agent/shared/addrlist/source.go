@@ -1,4 +1,6 @@
 // Package addrlist reads lists of join addresses from files and programs.
+//
+// Its API is not stable.
 package addrlist
 
 import (

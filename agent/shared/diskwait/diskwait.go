@@ -5,6 +5,8 @@
 // their number has a limit.
 //
 // Start with [Do]. [Look] and [Each] are for advice, which is not worth a long wait.
+//
+// Its API is not stable.
 package diskwait
 
 import (

@@ -6,6 +6,8 @@
 //
 // The choice without a network is transport.AdvertiseAddr. That package reads the addresses itself,
 // because it could share its list only by exporting it.
+//
+// Its API is not stable.
 package hostaddr
 
 import (

@@ -8,6 +8,8 @@
 // To end a program, its processes get SIGTERM, which sudo passes on and traps can handle, and later
 // SIGKILL. The program has ended only when none of them is left. That can take forever, because
 // they may belong to another user or wait for a hung disk.
+//
+// Its API is not stable.
 package procgroup
 
 import (

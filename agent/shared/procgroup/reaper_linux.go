@@ -11,17 +11,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file reaps orphans. They become children of this process if it is process 1 of a container.
+// Code that starts a process without startWatched must work without its exit status.
+
 var (
-	// starting is held for reading during Start and for writing during sweep, which therefore knows
-	// every command.
+	// starting is held for reading during startWatched and for writing during sweep, which therefore
+	// knows every command.
 	starting sync.RWMutex
-	known    sync.Map // the process IDs of commands between Start and Waited
+	known    sync.Map // the process IDs of commands between startWatched and noteWaited
 	isOn     atomic.Bool
 )
 
-// On reaps orphans for the rest of the life of this process. exits must receive SIGCHLD. The caller
-// arranges that, because a library must not handle the signals of the program that embeds it.
-func On(exits <-chan os.Signal) {
+// ReapOrphans reaps orphans for the rest of the life of this process. exits must receive SIGCHLD.
+// The caller arranges that, because a library must not handle the signals of the program that
+// embeds it.
+func ReapOrphans(exits <-chan os.Signal) {
 	isOn.Store(true)
 	go func() {
 		for range exits {
@@ -30,8 +34,8 @@ func On(exits <-chan os.Signal) {
 	}()
 }
 
-// Start starts cmd, and leaves its exit status to cmd.Wait.
-func Start(cmd *exec.Cmd) error {
+// startWatched starts cmd, and leaves its exit status to cmd.Wait.
+func startWatched(cmd *exec.Cmd) error {
 	starting.RLock()
 	defer starting.RUnlock()
 	err := cmd.Start()
@@ -41,15 +45,15 @@ func Start(cmd *exec.Cmd) error {
 	return err
 }
 
-// Waited must be called after cmd.Wait.
-func Waited(cmd *exec.Cmd) {
+// noteWaited must be called after cmd.Wait.
+func noteWaited(cmd *exec.Cmd) {
 	known.CompareAndDelete(cmd.Process.Pid, cmd)
 	if isOn.Load() {
 		sweep() // the command may have hidden further zombies
 	}
 }
 
-// sweep reaps until no zombie is left or the next one is a command of Start.
+// sweep reaps until no zombie is left or the next one is a command of startWatched.
 func sweep() {
 	starting.Lock()
 	defer starting.Unlock()

@@ -4,8 +4,8 @@ package procgroup
 
 import "os/exec"
 
-// Start starts cmd.
-func Start(cmd *exec.Cmd) error { return cmd.Start() }
+// startWatched starts cmd.
+func startWatched(cmd *exec.Cmd) error { return cmd.Start() }
 
-// Waited does nothing.
-func Waited(*exec.Cmd) {}
+// noteWaited does nothing.
+func noteWaited(*exec.Cmd) {}

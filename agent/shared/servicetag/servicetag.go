@@ -16,6 +16,8 @@
 // Only a port makes a service, because users have tags such as down_reason=none. A port is a
 // decimal number up to 65535. NAME is not empty. Keys are case-sensitive, but package dns ignores
 // their case, as DNS does with names.
+//
+// Its API is not stable.
 package servicetag
 
 import (

@@ -1,5 +1,7 @@
 // Package valuetable holds the values that all members share, and the rules for merging them. It
 // has no clock and does no I/O.
+//
+// Its API is not stable.
 package valuetable
 
 import (

@@ -141,8 +141,7 @@ func serviceChecks(services []check.Status) (checks []doctor.Check) {
 // redirectChecks returns a finding for each service whose check passes only with a redirect. Django
 // redirects to HTTPS before it loads any view, so a broken version would be released everywhere.
 func redirectChecks(m *check.Monitor) (checks []doctor.Check) {
-	// The method is not a part of the API of package check.
-	targets := m.ForRuns().(interface{ Redirects() map[string]string }).Redirects()
+	targets := m.Redirects()
 	for _, name := range slices.Sorted(maps.Keys(targets)) {
 		checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn,
 			Text:   fmt.Sprintf("the check of %s passes only with a redirect to %s, so a broken version may pass too", name, targets[name]),

@@ -71,7 +71,7 @@ func (a *agentProcess) serveHTTP() error {
 		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Verdict: a.doctor.Verdict, Log: a.log,
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
 		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.fixedToken(), Anonymous: anonymous,
-		Hosts: a.config.HTTPHosts, Handlers: a.handlers.Status, Values: a.values,
+		Hosts: a.config.HTTPHosts, Handlers: a.handlerStatuses, Values: a.values,
 		OnRefusal: a.handlers.NoteRefusal,
 	})
 	a.web.server.Store(server)
@@ -89,6 +89,16 @@ func (a *agentProcess) serveHTTP() error {
 		}
 	})
 	return nil
+}
+
+func (a *agentProcess) handlerStatuses() (list []httpapi.HandlerStatus) {
+	for _, s := range a.handlers.Status() {
+		list = append(list, httpapi.HandlerStatus{
+			Filters: s.Filters, Runs: s.Runs, Failed: s.Failed, FailedInRow: s.FailedInRow, LastError: s.LastError,
+			LastFailure: s.LastFailure, RunningSince: s.RunningSince, Queued: s.Queued,
+		})
+	}
+	return list
 }
 
 // httpBackend stops the agent after a leave.

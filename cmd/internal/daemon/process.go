@@ -254,7 +254,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	a.checks = check.New(a.log)
 	a.setChecks()
 	// The file comes first, because a server that it holds must not be announced as up.
-	a.releases = run.OpenReleases(a.config.ReleaseFile, a.config.NodeName, a.config.ReleaseServices(), a.checks, a.log)
+	a.releases = releasemember.Open(a.config.ReleaseFile, a.config.NodeName, a.config.ReleaseServices(), a.checks, a.log)
 	cfg.TagFilter = a.checks
 	cfg.OnStart = func(member *agent.Agent) { // before the members of a snapshot are contacted
 		a.agent = member

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"serf/agent/journal"
-	"serf/cmd/internal/run"
+	"serf/cmd/internal/run/wire"
 )
 
 // This file has the part of a load balancer with the tag lists_NAME in a release. Its errors end in
@@ -86,10 +86,10 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 		headline, _, _ := strings.Cut(r.Problem, ": ")
 		return fmt.Errorf("%s is stale (%s); fix what serf doctor shows for that file", file, journal.QuoteUnprintable(headline))
 	case isKept:
-		return fmt.Errorf("%s %w outside this batch; lower -batch, add a server, or pass -min-up=0", file, run.ErrLastServer)
+		return fmt.Errorf("%s %w outside this batch; lower -batch, add a server, or pass -min-up=0", file, wire.ErrLastServer)
 	case !isDrained && !mayKeep && member != "" && member == l.OnlyReached:
 		// The load balancer hides a firewall by its retries, until this server is drained.
-		return fmt.Errorf("the serf render of %s %w, possibly because of a firewall; open their port to that host", file, run.ErrOthersUnreached)
+		return fmt.Errorf("the serf render of %s %w, possibly because of a firewall; open their port to that host", file, wire.ErrOthersUnreached)
 	case !isDrained:
 		return nil
 	}

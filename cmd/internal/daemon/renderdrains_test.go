@@ -11,7 +11,7 @@ import (
 
 	"serf/agent/doctor"
 	"serf/agent/rpc"
-	"serf/cmd/internal/run"
+	"serf/cmd/internal/run/wire"
 	"serf/sim/testutil"
 )
 
@@ -63,7 +63,7 @@ func TestDrainIsConfirmedOrItsCauseNamed(t *testing.T) {
 		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web2", false, false), "no other working server")
 		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web4", false, false), "cannot connect to any other server")
 		wantConfirmation(t, f.confirmDrain("web.conf", "http", "web4", false, true), "")
-		for member, cause := range map[string]error{"web2": run.ErrLastServer, "web4": run.ErrOthersUnreached} {
+		for member, cause := range map[string]error{"web2": wire.ErrLastServer, "web4": wire.ErrOthersUnreached} {
 			if err := f.confirmDrain("web.conf", "http", member, false, false); !errors.Is(err, cause) {
 				t.Errorf("%s: got %v, want an error that wraps %q", member, err, cause)
 			}

@@ -12,9 +12,9 @@ import (
 // serveRuns lets "serf run" and "serf release" start the event handlers.
 func (a *agentProcess) serveRuns() {
 	a.runs = run.Serve(a.agent, a.handlers, a.checks.Statuses, a.config.AllowedSignersFile, a.log)
-	a.runs.SetServices(a.checks.ForRuns())
+	a.runs.SetServices(a.checks)
 	a.runs.SetLists(a.rendered.confirmDrain)
-	a.releases.Serve(a.runs)
+	a.runs.ServeReleases(a.releases)
 }
 
 // addRunStats adds the group "runs" if there have been any.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/cmd/internal/render/serverlist"
+	"serf/membership"
 	"serf/sim/testutil"
 )
 
@@ -75,7 +76,7 @@ func TestTimesCountFromTheLastPollOfAnIdleLoop(t *testing.T) {
 	}
 	k.poll(fleetReading(1, 3, "alive"), 7*time.Minute)
 	left := fleetReading(2, 3, "left")
-	k.poll(left, serverlist.RestartWithin-time.Second)
+	k.poll(left, membership.RestartWithin-time.Second)
 	testutil.Want(t, "listed while it may restart", isHost(), true)
 	k.poll(left, time.Second)
 	testutil.Want(t, "listed after that", isHost(), false)

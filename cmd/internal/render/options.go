@@ -1,5 +1,4 @@
 // Package render implements "serf render", which keeps a file with a list of servers current.
-// Programs that embed a member do not need this package, and should call the command instead.
 //
 // Start with [Run]. The rule that selects the servers is in cmd/internal/render/serverlist.
 //

@@ -78,7 +78,7 @@ func TestSilentMembersDoNotHoldUpCancels(t *testing.T) {
 			})
 			interrupted(c, 2*time.Second, 8*time.Second)
 			for _, h := range w.Hosts[1 : 1+reachable] {
-				if r := c.Results[h.Name]; r.Outcome != Skipped || c.FinishedAfter[h.Name] > 3*time.Second {
+				if r := c.Results[h.Name]; r.Outcome != wire.Skipped || c.FinishedAfter[h.Name] > 3*time.Second {
 					t.Errorf("cut after %v: %s is %s after %v: %s", cutAfter, h.Name, r.Outcome, c.FinishedAfter[h.Name], r.Detail)
 				}
 			}

@@ -1,6 +1,4 @@
-// Package run is the entrance to "serf run" and "serf release". Programs that embed a member do not
-// need this package, and should call these commands instead.
+// Package run connects the packages below it, which implement "serf run" and "serf release".
 //
-// Start with [Command] or [Release] for the command, and with [Serve] and [OpenReleases] for the
-// agent. The work is done below internal; docs/internals/architecture.md lists those packages.
+// Start with [Serve] for the agent, and with packages runcmd and releasecmd for the commands.
 package run

@@ -78,7 +78,7 @@ func TestStopEndsRunInEachState(t *testing.T) {
 			c.Drain = 5 * time.Second
 			c.Want("n1 " + want)
 			wg.Wait()
-			if w.Hosts[1].Service.IsDrained() || w.Hosts[1].Counts()[OK] > 0 {
+			if w.Hosts[1].Service.IsDrained() || w.Hosts[1].Counts()[wire.OK] > 0 {
 				w.T.Errorf("drained: %v; counts %v", w.Hosts[1].Service.IsDrained(), w.Hosts[1].Counts())
 			}
 			w.Command("deploy", "n1").Want("n1 ok")

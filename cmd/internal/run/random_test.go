@@ -255,10 +255,10 @@ func (h *history) check(c *rollout) (status int) {
 		}
 		i, _ := strconv.Atoi(r.Member[1:])
 		_, wasAwaited := c.awaited.Load(r.Member)
-		if r.Outcome == OK && wasAwaited && c.WaitHealthy == 0 && !h.hasWorked(i, name, c.Began.Add(c.FinishedAfter[r.Member]), c.ended) {
+		if r.Outcome == wire.OK && wasAwaited && c.WaitHealthy == 0 && !h.hasWorked(i, name, c.Began.Add(c.FinishedAfter[r.Member]), c.ended) {
 			h.T.Errorf("%s is ok on %s, which has not come back", name, r.Member)
 		}
-		if r.Outcome == OK && h.hasFailedAlone(i, name, c.HealthyFor) {
+		if r.Outcome == wire.OK && h.hasFailedAlone(i, name, c.HealthyFor) {
 			h.T.Errorf("%s is ok on %s, although its check has failed", name, r.Member)
 		}
 	}

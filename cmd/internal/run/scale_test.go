@@ -10,6 +10,7 @@ import (
 	"serf/agent"
 	"serf/agent/agenttest"
 	"serf/cmd/internal/run/runtest"
+	"serf/cmd/internal/run/wire"
 	"serf/membership"
 	"serf/swim"
 )
@@ -34,7 +35,7 @@ func TestManyMembersDelayNoProbe(t *testing.T) {
 		}
 		took := time.Since(c.Began)
 		for _, r := range c.Results {
-			if r.Outcome != OK {
+			if r.Outcome != wire.OK {
 				t.Errorf("result %+v", r)
 			}
 		}

@@ -41,7 +41,7 @@ func TestSignatureCoversTheService(t *testing.T) {
 				q.Run.Tags = wire.WithService(nil, forged)
 				return pass(q)
 			}
-			if err := c.Run(w.T.Context()); err != nil || c.Results["n1"].Outcome != Denied {
+			if err := c.Run(w.T.Context()); err != nil || c.Results["n1"].Outcome != wire.Denied {
 				w.T.Errorf("as %q: %v, %+v", forged, err, c.Results)
 			}
 		}
@@ -55,7 +55,7 @@ func TestSignatureCoversTheService(t *testing.T) {
 func TestUnsignedDrainNeedsTheRightOfTheClient(t *testing.T) {
 	runtest.InSite(t, 1, func(w *runtest.World) {
 		w.Hosts[1].Handlers["deploy"] = runhost.Match{Handlers: 1}
-		w.DrainOnly("v1").Want("n1 ok") // the embedding program calls Relay
+		w.DrainOnly("v1").Want("n1 ok") // the agent itself calls Relay
 		c := w.DrainOnly("v1")
 		c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
 			return c.Forward(runlink.WithDrainRight(ctx, false), member, body)

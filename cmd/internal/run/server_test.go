@@ -14,7 +14,9 @@ import (
 	"serf/agent/journal"
 	"serf/cmd/internal/daemon/check"
 	"serf/cmd/internal/daemon/handler"
+	"serf/cmd/internal/run/releasemember"
 	"serf/cmd/internal/run/runtest"
+	"serf/cmd/internal/run/wire"
 	"serf/eventbus"
 	"serf/sim/testutil"
 )
@@ -78,7 +80,7 @@ func TestSetServicesLetsARunDrain(t *testing.T) {
 	m.SetServices(runtest.DrainFunc(func() (func(), error) { return func() { ended.Add(1) }, nil }))
 	run("n0 ok")
 	testutil.Want(t, "drains", ended.Load(), 1)
-	testutil.Want(t, "runs", m.Counts()[OK], 1)
+	testutil.Want(t, "runs", m.Counts()[wire.OK], 1)
 }
 
 func TestZeroValuesHaveNothingToReport(t *testing.T) {
@@ -86,5 +88,5 @@ func TestZeroValuesHaveNothingToReport(t *testing.T) {
 	s.SetSignersFile("")
 	s.SetLists(nil)
 	testutil.Want(t, "counts", len(s.Counts()), 0)
-	testutil.Want(t, "statuses", len(new(Releases).Statuses()), 0)
+	testutil.Want(t, "statuses", len(new(releasemember.Releases).Statuses()), 0)
 }

@@ -34,7 +34,7 @@ var sources = []string{"agent/doctor/*.go", "cmd/serf/doctor*.go", "cmd/internal
 // form "problem; remedy".
 var warningSources = []string{
 	"cmd/internal/daemon/config/*.go", "cmd/internal/daemon/check/check.go", "cmd/internal/daemon/check/warnings.go", "cmd/internal/daemon/handler/check.go", "agent/shared/addrlist/mistake.go",
-	"cmd/internal/daemon/check/*.go", "agent/shared/procgroup/words.go", "cmd/internal/run/sshsig/signers.go",
+	"cmd/internal/daemon/check/idledrain.go", "agent/shared/procgroup/words.go", "cmd/internal/run/sshsig/signers.go",
 	"agent/shared/procgroup/runnable.go", "cmd/internal/daemon/warnings.go",
 }
 

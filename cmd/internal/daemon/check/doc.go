@@ -1,5 +1,4 @@
-// Package check tests the services of a member, and announces those that are down. Programs that
-// embed a member can import it.
+// Package check tests the services of a member, and announces those that are down.
 //
 // A service is a tag such as port_http=80. While its check fails, the member announces this tag as
 // down_http=80. The tags that have been set, and the tags file, keep port_http. The tag

@@ -67,19 +67,13 @@ func (m *Monitor) drain(d *drain) (endDrain func(), err error) {
 	return endDrain, nil
 }
 
-// ForRuns returns the argument of run.Server.SetServices. Its methods are for this module only.
-func (m *Monitor) ForRuns() runhost.Services {
-	// The type of the result is a part of the API, but run.OpenReleases needs all of Checks.
-	return runhost.Checks(forRuns{m})
-}
-
-type forRuns struct{ *Monitor }
-
-func (m forRuns) Drain(handler, service string) (endDrain func(), err error) {
+// Drain implements [runhost.Services].
+func (m *Monitor) Drain(handler, service string) (endDrain func(), err error) {
 	return m.drain(&drain{service: service, reason: runhost.DrainReason(handler), handler: handler, since: time.Now()})
 }
 
-func (m forRuns) Watch(service string, interval time.Duration) (end func()) {
+// Watch implements [runhost.Services].
+func (m *Monitor) Watch(service string, interval time.Duration) (end func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	w := &watch{service, max(interval, IntervalMin)}

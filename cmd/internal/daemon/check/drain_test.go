@@ -15,13 +15,13 @@ import (
 
 const deploying = "deploying_http=deploy down_http=80"
 
-// Drain drains all services for a reason, without a run.
-func (m *Monitor) Drain(reason string) (endDrain func(), err error) {
+// drainAll drains all services for a reason, without a run.
+func (m *Monitor) drainAll(reason string) (endDrain func(), err error) {
 	return m.drain(&drain{reason: cmp.Or(reason, noReason)})
 }
 
 func (f *fixture) deploy(service string) (release func()) {
-	release, err := f.monitor.ForRuns().Drain("deploy", service)
+	release, err := f.monitor.Drain("deploy", service)
 	testutil.Require(f.t, err)
 	f.Pass(DefaultInterval)
 	return release
@@ -33,7 +33,7 @@ func TestDeployLastsUntilTheServiceIsBack(t *testing.T) {
 		testutil.Require(f.t, f.update(map[string]string{}))
 		testutil.CheckFile(f.t, f.tagsFile, "{\n  \"port_http\": \"80\"\n}")
 		f.want("drained: serf run deploy (up)", "port_http=80", deploying)
-		defer f.monitor.ForRuns().Watch("", DefaultInterval)()
+		defer f.monitor.Watch("", DefaultInterval)()
 		f.setResult(fail)
 		release()
 		f.attempt(fail, fail, fail)
@@ -45,14 +45,14 @@ func TestDeployLastsUntilTheServiceIsBack(t *testing.T) {
 
 func TestDeployBecomesAnOutageWhenItsRunGivesUp(t *testing.T) {
 	withFixture(t, pass, func(f *fixture) {
-		release, end := f.deploy(""), f.monitor.ForRuns().Watch("", DefaultInterval)
+		release, end := f.deploy(""), f.monitor.Watch("", DefaultInterval)
 		f.setResult(fail)
 		release()
 		f.attempt(fail, fail, fail)
 		end()
 		f.attempt(fail)
 		f.want("down: status 503", "port_http=80", deploying, "down_http=80")
-		defer f.monitor.ForRuns().Watch("", DefaultInterval)() // by a run without a drain
+		defer f.monitor.Watch("", DefaultInterval)() // by a run without a drain
 		if s := f.monitor.Statuses()[0]; s.Deploy != "" {
 			f.t.Errorf("got %#v", s)
 		}
@@ -120,7 +120,7 @@ func TestWatchedCheckRepeatsQuickly(t *testing.T) {
 		count := func(service string) int {
 			f.Pass(time.Minute)
 			f.takeAttempts()
-			defer f.monitor.ForRuns().Watch(service, 2*time.Second)()
+			defer f.monitor.Watch(service, 2*time.Second)()
 			f.Pass(9 * time.Second)
 			return len(f.takeAttempts())
 		}
@@ -154,7 +154,7 @@ func TestReleaseTestsOnlyItsServiceImmediately(t *testing.T) {
 	slow := func(ctx context.Context) error { sleep(ctx, time.Second/2); return nil }
 	withBare(t, time.Hour, slow, func(m *bare) {
 		a := m.start()
-		release, err := m.ForRuns().Drain("deploy", "a")
+		release, err := m.Drain("deploy", "a")
 		testutil.Require(t, err)
 		m.during(time.Second / 2)
 		release()
@@ -168,7 +168,7 @@ func TestReleaseTestsOnlyItsServiceImmediately(t *testing.T) {
 func TestFailedDrainLeavesNothingDrained(t *testing.T) {
 	withBare(t, time.Hour, pass, func(m *bare) {
 		m.start().Shutdown()
-		if _, err := m.Drain("backup"); err == nil || m.Statuses()[0].Drain != "" {
+		if _, err := m.drainAll("backup"); err == nil || m.Statuses()[0].Drain != "" {
 			t.Errorf("got %v and %v", err, m.Statuses())
 		}
 	})
@@ -178,24 +178,24 @@ func TestWatchOnlyShortensTheIntervalOfItsService(t *testing.T) {
 	withBare(t, 4*time.Second, pass, func(m *bare) {
 		m.open()
 		m.during(time.Second)
-		end := m.ForRuns().Watch("", time.Hour)
+		end := m.Watch("", time.Hour)
 		testutil.Want(t, "long interval", m.during(8*time.Second), "a@4s a@8s b@4s b@8s")
 		end()
-		defer m.ForRuns().Watch("a", time.Millisecond)()
+		defer m.Watch("a", time.Millisecond)()
 		testutil.Want(t, "short interval", m.during(4*time.Second), "a@10s a@11s a@12s a@13s a@9s b@12s")
 	})
 }
 
 func TestDeployLastsWhileAnyRunWaitsForIt(t *testing.T) {
 	withBare(t, time.Hour, fail, func(m *bare) {
-		a, runs := m.start(), m.ForRuns()
-		first, err := runs.Drain("deploy", "a")
+		a := m.start()
+		first, err := m.Drain("deploy", "a")
 		testutil.Require(t, err)
-		second, err := runs.Drain("sh", "a")
+		second, err := m.Drain("sh", "a")
 		testutil.Require(t, err)
 		testutil.Want(t, "with two drains", m.Statuses()[0].Deploy, "deploy")
 		second()
-		end, other := runs.Watch("a", time.Second), runs.Watch("", time.Second)
+		end, other := m.Watch("a", time.Second), m.Watch("", time.Second)
 		first()
 		other()
 		m.during(time.Second)
@@ -207,7 +207,7 @@ func TestDeployLastsWhileAnyRunWaitsForIt(t *testing.T) {
 func TestEndOfAWatchTakesNoServiceOut(t *testing.T) {
 	withBare(t, time.Hour, pass, func(m *bare) {
 		m.open()
-		m.ForRuns().Watch("", time.Hour)()
+		m.Watch("", time.Hour)()
 		testutil.Want(t, "tags", text(m.Apply(m.tags)), "port_a=1 port_b=2")
 	})
 }

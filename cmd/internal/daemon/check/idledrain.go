@@ -1,4 +1,3 @@
-// Package idledrain finds tags drain_NAME that have no effect, because the service has no check.
 package check
 
 import (
@@ -9,9 +8,10 @@ import (
 	"serf/agent/shared/servicetag"
 )
 
-// Warnings returns a warning for each such tag. checked has the names of the checks. On a member
-// without checks, a tag that names no service is ignored: it may have another meaning there.
-func Warnings(tags map[string]string, checked []string) (warnings []string) {
+// IdleDrainWarnings returns a warning for each tag drain_NAME that has no effect, because the
+// service has no check. checked has the names of the checks. On a member without checks, a tag that
+// names no service is ignored: it may have another meaning there.
+func IdleDrainWarnings(tags map[string]string, checked []string) (warnings []string) {
 	for _, name := range servicetag.Tags(tags).Drains() {
 		isMeantAsDrain := servicetag.Tags(tags).Service(name).HasIdleDrain() || len(checked) > 0
 		if isMeantAsDrain && !slices.Contains(checked, name) {

@@ -17,7 +17,7 @@ func TestOnlyDrainsWithoutACheckAreReported(t *testing.T) {
 		for key := range strings.FieldsSeq(tt.tags) {
 			tags[key] = "80"
 		}
-		got := strings.Join(Warnings(tags, strings.Fields(tt.checked)), "\n")
+		got := strings.Join(IdleDrainWarnings(tags, strings.Fields(tt.checked)), "\n")
 		if !strings.HasPrefix(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("tags %q, checks %q: got %q, want %q", tt.tags, tt.checked, got, tt.want)
 		}

@@ -287,7 +287,7 @@ func (m *Monitor) warnOfRedirect(s *service, r redirect) {
 
 // Redirects returns the target for each service that is up, and whose check has last passed with a
 // redirect. It is for serf doctor.
-func (m forRuns) Redirects() map[string]string {
+func (m *Monitor) Redirects() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	targets := map[string]string{}

@@ -332,7 +332,7 @@ func TestMonitorWithoutChecksHasNoGoroutine(t *testing.T) {
 }
 
 func (f *fixture) drain(reason string) (release func()) {
-	release, err := f.monitor.Drain(reason)
+	release, err := f.monitor.drainAll(reason)
 	testutil.Require(f.t, err)
 	return release
 }
@@ -591,7 +591,7 @@ func TestRedirectIsKnownWhileItKeepsTheServiceUp(t *testing.T) {
 	withFixture(t, moved, func(f *fixture) {
 		want := func(what, target string) {
 			t.Helper()
-			testutil.Want(t, what, forRuns{f.monitor}.Redirects()["http"], target)
+			testutil.Want(t, what, f.monitor.Redirects()["http"], target)
 		}
 		want("at the start", "/login")
 		f.attempt(fail)

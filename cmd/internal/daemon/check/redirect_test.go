@@ -105,9 +105,9 @@ func TestFailureAfterARedirectCountsOnceThePathHasWorked(t *testing.T) {
 		withFixture(t, broken, func(f *fixture) {
 			f.attempt(broken, broken, broken)
 			f.want("up", "port_http=80")
-			testutil.Want(t, "the redirect for doctor", forRuns{f.monitor}.Redirects()["http"], "https://a/up")
+			testutil.Want(t, "the redirect for doctor", f.monitor.Redirects()["http"], "https://a/up")
 			f.attempt(works)
-			testutil.Want(t, "a redirect is reported "+name, len(forRuns{f.monitor}.Redirects()) > 0, strings.Contains(name, "login"))
+			testutil.Want(t, "a redirect is reported "+name, len(f.monitor.Redirects()) > 0, strings.Contains(name, "login"))
 			f.attempt(broken, broken, broken)
 			f.want("down: status 500 after a redirect to https://a/up", "down_http=80")
 		})

@@ -21,7 +21,7 @@ type releasing struct {
 
 // Announce applies a to a service, without waiting for the agent. It may be called before the agent
 // starts, so that a held service is never announced as up.
-func (m forRuns) Announce(service string, a release.Announcement) {
+func (m *Monitor) Announce(service string, a release.Announcement) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old := m.releases[service]

@@ -13,7 +13,7 @@ import (
 )
 
 func (f *fixture) announce(a release.Announcement) {
-	forRuns{f.monitor}.Announce("http", a)
+	f.monitor.Announce("http", a)
 	f.Pass(DefaultInterval)
 }
 
@@ -47,7 +47,7 @@ func TestInstallOfAHeldServiceIsNotAnOutage(t *testing.T) {
 func TestHeldServiceIsDownFromTheStart(t *testing.T) {
 	withBare(t, time.Minute, pass, func(m *bare) {
 		m.Set(mustParse(t, "http=tcp"), time.Minute)
-		forRuns{m.Monitor}.Announce("http", release.Announcement{Version: "v1", Drained: true})
+		m.Announce("http", release.Announcement{Version: "v1", Drained: true})
 		tags := map[string]string{"port_http": "80"}
 		m.Open(netip.IPv6Loopback(), tags)
 		if got := text(m.Apply(tags)); got != "down_http=80 release_http=v1" {
@@ -65,7 +65,7 @@ func TestReleaseRepeatsARareCheck(t *testing.T) {
 		m.Set(mustParse(t, "http=tcp"), time.Minute)
 		m.Open(netip.IPv6Loopback(), map[string]string{"port_http": "80"})
 		for _, isWatched := range []bool{false, true, false} {
-			forRuns{m.Monitor}.Announce("http", release.Announcement{Watched: isWatched})
+			m.Announce("http", release.Announcement{Watched: isWatched})
 			time.Sleep(10 * time.Second)
 			if age := time.Since(m.Statuses()[0].PassedAt); isWatched != (age <= IntervalMin) {
 				t.Errorf("watched: %v, and the last pass is %v old", isWatched, age)
@@ -95,7 +95,7 @@ func TestServiceThatQuickAttemptsTookDownReturnsQuickly(t *testing.T) {
 func TestTagThatHidesTheVersionIsLogged(t *testing.T) {
 	for value, warns := range map[string]bool{"v1": false, "mine": true} {
 		withBare(t, time.Minute, pass, func(m *bare) {
-			forRuns{m.Monitor}.Announce("http", release.Announcement{Version: "v1"})
+			m.Announce("http", release.Announcement{Version: "v1"})
 			m.Apply(map[string]string{"release_http": value})
 			isWarning := func(l journal.Line) bool { return strings.Contains(l.Body(), "The tag release_http hides") }
 			if got := slices.ContainsFunc(m.log.Tail(), isWarning); got != warns {

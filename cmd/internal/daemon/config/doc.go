@@ -1,8 +1,6 @@
 // Package config reads, merges and checks the configuration of an agent: files, command line,
 // environment.
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
-//
 // Start with Load and Config.Resolve.
 //
 // # Model

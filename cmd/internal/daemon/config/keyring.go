@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"serf/agent"
-	"serf/agent/internal/keystore"
 	"serf/agent/shared/file"
+	"serf/agent/shared/lastrun"
 	"serf/transport/envelope"
 )
 
@@ -46,10 +46,10 @@ func (c Config) LoadKeys(key []byte) (keys [][]byte, create bool, err error) {
 	}
 	remedy := fmt.Sprintf("to use the configured key, delete %s once serf keys -rotate has given it to the other members; "+
 		"otherwise restore the key of the cluster", c.KeyringFile)
-	switch record := keystore.Recall(c.KeyringFile, key); {
-	case record == keystore.New:
+	switch isNew, isKnown := lastrun.IsNewKey(c.KeyringFile, key); {
+	case isNew:
 		return nil, false, withHints(errors.New("the configured encryption key is new, and is not in the keyring file"), remedy)
-	case record == keystore.Unknown && !c.EncryptKeySeeds:
+	case !isKnown && !c.EncryptKeySeeds:
 		// HashiCorp Serf cannot have started with both, so one of them was added since.
 		return nil, false, withHints(scriptError("Encryption key not allowed while using a keyring"),
 			fmt.Sprintf("to use the configured key, delete %s; otherwise remove encrypt_key (-encrypt)", c.KeyringFile))
@@ -63,7 +63,7 @@ func (c Config) NoteKey(key []byte) error {
 	if c.KeyringFile == "" {
 		return nil
 	}
-	return keystore.NoteConfigured(c.KeyringFile, key)
+	return lastrun.NoteKey(c.KeyringFile, key)
 }
 
 // exists reports whether path exists, even if it cannot be examined.

@@ -70,7 +70,7 @@ func serviceTagMistake(key string, tags map[string]string, checked []string) str
 	for _, name := range checked {
 		drain := servicetag.Name(name).DrainKey()
 		_, isDrained := tags[drain]
-		// Package idledrain reports a mistyped name of the service.
+		// check.IdleDrainWarnings reports a mistyped name of the service.
 		prefix, hasName := strings.CutSuffix(key, name)
 		if hasName && !isDrained && strings.EqualFold(strings.TrimRight(prefix, "-_.: "), "drain") {
 			return "drains nothing; write " + drain

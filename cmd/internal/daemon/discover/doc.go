@@ -1,7 +1,5 @@
 // Package discover finds other agents on the local network with multicast DNS and joins them.
 //
-// Programs that embed a member can use this package together with package agent.
-//
 // Start with Start; Close stops it.
 //
 // # Model

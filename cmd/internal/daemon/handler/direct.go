@@ -21,7 +21,7 @@ import (
 // Options.Timeout. A run has none.
 const directDeadline = 24 * time.Hour
 
-// ForRuns is for the packages of this module only. Its result may change in any release.
+// ForRuns returns what runs and releases need of h.
 func (h *Handlers) ForRuns() runhost.Scripts { return direct{h} }
 
 // direct implements runhost.Scripts.

@@ -1,7 +1,5 @@
 // Package handler runs event handler scripts.
 //
-// Programs that embed a member can use this package together with package agent.
-//
 // Start with ParseAll and Start. Set changes running handlers; Close and Detach end them.
 //
 // # Model

@@ -1,7 +1,5 @@
 // Package telemetry aggregates metrics in intervals of 10 s and sends them to statsd and statsite.
 //
-// Programs that embed a member can use this package together with package agent.
-//
 // Start with Start. Dump prints the last minute, Close stops it.
 //
 // # Model

@@ -1,7 +1,5 @@
 // Package values keeps the values that all agents of a cluster share, for "serf values".
 //
-// This package is an internal part of the agent. Programs that embed a member import package agent.
-//
 // Start with Store.Read and Store.Write. Package valuetable has the rules for merging and
 // confirming writes. exchange.go sends tables to members, follow.go decides when, and disk.go
 // stores the table.

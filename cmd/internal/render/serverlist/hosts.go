@@ -6,11 +6,9 @@ import (
 	"net/netip"
 	"slices"
 	"time"
-)
 
-// RestartWithin is how long a member stays listed after it leaves. Every restart of an agent begins
-// with a leave, although its host keeps running.
-const RestartWithin = 2 * time.Minute
+	"serf/membership"
+)
 
 // Hosts has the members that are alive, failed or restarting. A hosts file or a monitoring system
 // should keep a host that is sick. The zero value is ready for use.
@@ -87,7 +85,7 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		isStillFailed := now.Sub(known.FailedAt) < ReserveAfter && !occupied[known.Addr]
 		// A failed member that leaves was forced to, and is not restarting.
 		hasFailed := !known.FailedAt.IsZero() || isForced[name]
-		mayRestart := !hasFailed && now.Sub(known.Seen) < RestartWithin && !isAliveAt[known.Addr.Addr()]
+		mayRestart := !hasFailed && now.Sub(known.Seen) < membership.RestartWithin && !isAliveAt[known.Addr.Addr()]
 		// An agent that has restarted does not learn of the members that had left before.
 		mayReturn := !wasPruned && (isStillFailed || mayRestart || v.mayBeJoining(now, known.Seen))
 		if !isInView && !mayReturn {

@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"serf/membership"
 )
 
 func TestHosts(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"sick hosts stay": {{view: "a,failed b,down c,untagged d,failed", want: "a b c d"}},
-		"departures":      {{view: "a,left b,excluded d", want: "a d"}, {view: "a,left d", after: RestartWithin, want: "d"}},
+		"departures":      {{view: "a,left b,excluded d", want: "a d"}, {view: "a,left d", after: membership.RestartWithin, want: "d"}},
 		"rolling restart": {
 			{view: "a,left b c", want: "a b c"}, {view: "restarted", want: "a b c"}, {view: "restarted a b c", want: "a b c"},
 			{view: "restarted a b c,left", after: time.Minute, want: "a b c"}, {view: "restarted a b c", after: time.Hour, want: "a b c"},
@@ -23,7 +25,7 @@ func TestHosts(t *testing.T) {
 		"address is reused": {{view: "a,left b c d,@a", want: "b c d"}},
 		"all pruned":        {{view: "", want: ""}},
 		"doubts only add":   {{view: "doubtful a,left d", want: "a b c d"}, {view: "away", after: ReserveAfter, want: "a b c d"}},
-		"not rejoined yet":  {{view: "restarted", want: "a b c"}, {view: "restarted a b", after: RestartWithin, want: "a b"}},
+		"not rejoined yet":  {{view: "restarted", want: "a b c"}, {view: "restarted a b", after: membership.RestartWithin, want: "a b"}},
 		"two restart at once": {
 			{view: "a b c,left", want: "a b c"}, {view: "restarted a b", after: time.Minute, want: "a b c"},
 			{view: "restarted a b d,@c", after: time.Minute, want: "a b d"},

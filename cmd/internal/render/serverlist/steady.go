@@ -3,6 +3,8 @@ package serverlist
 import (
 	"slices"
 	"time"
+
+	"serf/membership"
 )
 
 // This file lets the caller omit updates while the view stays the same.
@@ -60,7 +62,7 @@ func (h *Hosts) steadyFor(now time.Time) time.Duration {
 	f := forecast{now, steadyMax}
 	for _, known := range h.Known { //order-free: finds a minimum
 		f.add(known.FailedAt, ReserveAfter)
-		f.add(known.Seen, RestartWithin)
+		f.add(known.Seen, membership.RestartWithin)
 		f.add(known.Seen, ForgetAfter) // see View.mayBeJoining
 	}
 	return f.steadyFor

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"serf/cmd/internal/run/release"
 	"serf/cmd/internal/run/runcmd"
 	"serf/cmd/internal/run/wire"
 )
@@ -57,7 +58,7 @@ func describeServing(servers []wire.ReleaseStatus) Line {
 			// It gets no requests, and has its own entry.
 		case stateServing:
 			version := cmp.Or(s.Version, "an unknown version")
-			if version == Unfinished {
+			if version == release.Unfinished {
 				version = "an unfinished install"
 			}
 			serving[version+" on "] = append(serving[version+" on "], s.Member)
@@ -83,7 +84,7 @@ func describeServing(servers []wire.ReleaseStatus) Line {
 func (r Release) fate() []Line {
 	s := r.Summary
 	switch {
-	case s.ExitStatus != exitFailed || s.Cause.Superseded:
+	case s.ExitStatus != release.ExitNotCommitted || s.Cause.Superseded:
 		return nil
 	case s.IsRollback && r.isWanted():
 		return r.fateOfCommit()
@@ -202,7 +203,7 @@ func (r Release) obstacle() string {
 	var parts []string
 	add := func(why string, applies func(wire.ReleaseStatus) bool) {
 		names := r.servers(func(s wire.ReleaseStatus) bool {
-			return (s.Version == r.Version || s.Version == Unfinished) && applies(s)
+			return (s.Version == r.Version || s.Version == release.Unfinished) && applies(s)
 		})
 		if len(names) > 0 {
 			parts = append(parts, listNames(names)+" cannot return to "+r.wanted()+" "+why+".")
@@ -242,7 +243,7 @@ func (r Release) wayBack() Line {
 
 func (r Release) wayBackFromCommit() Line {
 	later := r.afterEmergency()
-	if r.Summary.ExitStatus == exitFailed && !r.Summary.Cause.Interrupted {
+	if r.Summary.ExitStatus == release.ExitNotCommitted && !r.Summary.Cause.Interrupted {
 		later = r // the version of the rollback may be the next emergency
 	}
 	earlier, mark := r.earlier(), Mark(r.Overview.History, 1)

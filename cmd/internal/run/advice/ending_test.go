@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/cmd/internal/run/release"
 	"serf/cmd/internal/run/releasecmd"
 	"serf/cmd/internal/run/runcmd"
 	"serf/cmd/internal/run/wire"
@@ -399,7 +400,7 @@ func TestCrashedVersionGetsNoAdviceToWaitLonger(t *testing.T) {
 // An application that needs two minutes to start also fails its revert, and so stays down.
 func TestSlowStartOfTheOnlyServerNamesTheWait(t *testing.T) {
 	const slow = "v2 has not passed its check on a within -wait-healthy=30s. Read the application's log there. Only if the application was still starting, raise that flag, and repeat."
-	down := []wire.ReleaseStatus{{Member: "a", Version: Unfinished, State: "down"}, {Member: "b", Version: "v1", State: "down"}}
+	down := []wire.ReleaseStatus{{Member: "a", Version: release.Unfinished, State: "down"}, {Member: "b", Version: "v1", State: "down"}}
 	for name, c := range map[string]struct {
 		servers          int
 		isRollback, want bool
@@ -418,13 +419,13 @@ func TestSlowStartOfTheOnlyServerNamesTheWait(t *testing.T) {
 
 func TestEndingForecastsNoReturnPastAnObstacle(t *testing.T) {
 	for want, a := range map[string]wire.ReleaseStatus{
-		"a cannot return to v1 until you release it again with an SSH key that is allowed there.":              {Version: Unfinished, State: stateDown, RecordError: "key"},
+		"a cannot return to v1 until you release it again with an SSH key that is allowed there.":              {Version: release.Unfinished, State: stateDown, RecordError: "key"},
 		"a cannot return to v1 while release_file cannot be written there.":                                    {Version: "v2", State: stateServing, FileError: "full"},
-		"a cannot return to v1 during the maintenance.":                                                        {Version: Unfinished, State: stateMaintenance},
+		"a cannot return to v1 during the maintenance.":                                                        {Version: release.Unfinished, State: stateMaintenance},
 		"Within about a minute, servers with v2 begin to return to the wanted version v1, unless all have it.": {Version: "v2", State: stateServing},
 	} {
 		a.Member = "a"
-		r := Release{Service: "http", Version: "v2", Summary: releasecmd.Summary{ExitStatus: exitFailed, Installed: []string{"a"}, IsLeased: true}}
+		r := Release{Service: "http", Version: "v2", Summary: releasecmd.Summary{ExitStatus: release.ExitNotCommitted, Installed: []string{"a"}, IsLeased: true}}
 		r.Overview.Servers = []wire.ReleaseStatus{a, {Member: "b", Version: "v1", State: stateServing, RecordError: "key"}}
 		r.Overview.History = historyOf("v1")
 		advice := adviceOf(r)

@@ -1,6 +1,6 @@
 // Package advice decides what "serf release" and "serf run" tell their user in the end: the result,
 // what the servers do next, and the way out. Facts go in, and lines come out. It reads no clock,
-// file or connection, and searches no sentence: a reason is a field of run.Cause.
+// file or connection, and searches no sentence: a reason is a field of release.Cause.
 //
 // Start with [Release.Ending]. The notes on the progress of a release are in package releasecmd.
 //

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"serf/cmd/internal/run/release"
 	"serf/cmd/internal/run/releasecmd"
 	"serf/cmd/internal/run/wire"
 )
@@ -26,7 +27,7 @@ func Uncommitted(o releasecmd.Overview) (all []Line) {
 	}
 	for _, version := range slices.Sorted(maps.Keys(o.Outlook)) {
 		mayHaveFailed := func(s wire.ReleaseStatus) bool {
-			return s.Version == Unfinished || (s.Version == version && s.State == stateDown)
+			return s.Version == release.Unfinished || (s.Version == version && s.State == stateDown)
 		}
 		switch {
 		case version == rollback:
@@ -60,7 +61,7 @@ func Mark(history []releasecmd.WantedVersion, i int) string {
 	switch {
 	case !isFollowedByRollback(history, i) && !isFollowedByRollback(history, latestEntry(history, i)):
 		return ""
-	case len(history) >= historyMax && firstEntry(history, i) >= historyMax/2:
+	case len(history) >= release.HistoryMax && firstEntry(history, i) >= release.HistoryMax/2:
 		return ProbablyRolledBack
 	}
 	return RolledBack
@@ -73,7 +74,7 @@ func Mark(history []releasecmd.WantedVersion, i int) string {
 //
 // Rule "An earlier version makes a rollback".
 func isFollowedByRollback(history []releasecmd.WantedVersion, i int) bool {
-	if i == 0 || (len(history) >= historyMax && i >= len(history)-edgeEntries) {
+	if i == 0 || (len(history) >= release.HistoryMax && i >= len(history)-edgeEntries) {
 		return false
 	}
 	lastTry := i + slices.IndexFunc(history[i:], func(w releasecmd.WantedVersion) bool { return w.Version == history[i-1].Version })

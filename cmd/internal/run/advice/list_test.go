@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"serf/cmd/internal/run/release"
 	"serf/sim/testutil"
 )
 
@@ -42,8 +43,8 @@ func TestMarkNeverMovesToAnotherVersion(t *testing.T) {
 		releases := strings.Fields(start)
 		slices.Reverse(releases)
 		var marks []string
-		for n := range historyMax {
-			history := historyOf(releases[:min(len(releases), historyMax)]...)
+		for n := range release.HistoryMax {
+			history := historyOf(releases[:min(len(releases), release.HistoryMax)]...)
 			for i, w := range history {
 				if mark := Mark(history, i); mark != "" {
 					marks = append(marks, w.Version+" "+mark)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/cmd/internal/display"
+	"serf/cmd/internal/run/release"
 	"serf/cmd/internal/run/releasecmd"
 	"serf/cmd/internal/run/runcmd"
 	"serf/cmd/internal/run/wire"
@@ -78,13 +79,13 @@ func (r Release) Result() []Line {
 	installed := display.First(s.Installed, resultNamesMax, ", ")
 	failure := linef("Failed to release %s: %s", r.Version, s.Problem)
 	switch {
-	case s.Committed && s.ExitStatus == exitFailed:
+	case s.Committed && s.ExitStatus == release.ExitNotCommitted:
 		return lines(linef("The rollback to %s is committed, but has not finished: %s", r.Version, s.Problem))
 	case s.Committed && s.Servers == 1:
 		return lines(linef("Released %s on %d of 1 server", r.Version, len(s.Installed)))
 	case s.Committed:
 		return lines(linef("Released %s on %d of %d servers", r.Version, len(s.Installed), s.Servers))
-	case s.ExitStatus == exitNotStarted:
+	case s.ExitStatus == release.ExitNotStarted:
 		return lines(linef("Nothing was started: %s", s.Problem))
 	case s.ExitStatus != 0 && len(s.Installed) > 0:
 		return lines(failure, linef("%s may remain on %s", r.Version, installed))

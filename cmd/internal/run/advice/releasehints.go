@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/run/release"
 	"serf/cmd/internal/run/runcmd"
 	"serf/cmd/internal/run/wire"
 )
@@ -61,7 +62,7 @@ func (r Release) drained() Line {
 	key := servicetag.Name(r.Service).DrainKey()
 	var drains []string
 	for _, name := range slices.Sorted(maps.Keys(r.Drains)) {
-		isMissingCanary := r.Summary.ExitStatus == exitNotStarted && slices.Contains(r.Canaries, name)
+		isMissingCanary := r.Summary.ExitStatus == release.ExitNotStarted && slices.Contains(r.Canaries, name)
 		if r.Summary.TooFew || isMissingCanary {
 			drains = append(drains, name+" ("+key+"="+r.Drains[name]+")")
 		}
@@ -204,11 +205,11 @@ func (r Release) nextStep() Line {
 	switch s := r.Summary; {
 	case s.Cause.Superseded:
 		return linef("wait for the later release, and see its result with %s", r.list())
-	case s.ExitStatus == exitIncomplete:
+	case s.ExitStatus == release.ExitIncomplete:
 		return linef("see which servers have caught up with %s", r.list())
-	case s.ExitStatus == exitFailed && len(s.Installed) > 0 && (s.IsLeased || s.IsRollback):
+	case s.ExitStatus == release.ExitNotCommitted && len(s.Installed) > 0 && (s.IsLeased || s.IsRollback):
 		return linef("see what the servers have with %s", r.list())
-	case s.ExitStatus == exitFailed && len(s.Installed) > 0:
+	case s.ExitStatus == release.ExitNotCommitted && len(s.Installed) > 0:
 		return linef("release a version that works, because the servers may differ until then; see what they have with %s", r.list())
 	case slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Outcome == wire.Busy && !r.Cause.Unanswered }):
 		return linef("see which servers are installing or down with %s", r.list())

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"serf/cmd/internal/run/release"
 	"serf/cmd/internal/run/releasecmd"
 	"serf/cmd/internal/run/runcmd"
 	"serf/cmd/internal/run/wire"
@@ -62,9 +63,9 @@ func TestOnlyADrainThatRefusesAReleaseGetsAHint(t *testing.T) {
 
 func TestRollbackNamesTheSilentServersThatMissIt(t *testing.T) {
 	const hint = "restart the agent on web3, or stop the application there, which may still get requests without this rollback"
-	rollback := releasecmd.Summary{ExitStatus: exitIncomplete, Committed: true, IsRollback: true}
+	rollback := releasecmd.Summary{ExitStatus: release.ExitIncomplete, Committed: true, IsRollback: true}
 	endedBy := func(cause wire.Cause) releasecmd.Summary {
-		return releasecmd.Summary{ExitStatus: exitFailed, Committed: true, IsRollback: true, Cause: cause}
+		return releasecmd.Summary{ExitStatus: release.ExitNotCommitted, Committed: true, IsRollback: true, Cause: cause}
 	}
 	failed := wire.Cause{MemberFailed: true}
 	for name, c := range map[string]struct {
@@ -86,8 +87,8 @@ func TestRollbackNamesTheSilentServersThatMissIt(t *testing.T) {
 		"left":                  {rollback, wire.Skipped, wire.Cause{MemberLeft: true}, false},
 		"superseded":            {endedBy(wire.Cause{Superseded: true}), wire.Unreachable, failed, false},
 		"dry run":               {releasecmd.Summary{IsRollback: true}, wire.Unreachable, failed, false},
-		"not committed":         {releasecmd.Summary{ExitStatus: exitFailed, IsRollback: true}, wire.Unreachable, failed, false},
-		"new version":           {releasecmd.Summary{ExitStatus: exitIncomplete, Committed: true}, wire.Unreachable, failed, false},
+		"not committed":         {releasecmd.Summary{ExitStatus: release.ExitNotCommitted, IsRollback: true}, wire.Unreachable, failed, false},
+		"new version":           {releasecmd.Summary{ExitStatus: release.ExitIncomplete, Committed: true}, wire.Unreachable, failed, false},
 	} {
 		r := Release{Service: "http", Summary: c.summary, Drains: map[string]string{"web2": "disk"}, Results: []runcmd.Result{
 			{Member: "web1", Outcome: wire.OK}, {Member: "web2", Outcome: wire.Unreachable}, {Member: "web3", Outcome: c.outcome, Cause: c.cause},

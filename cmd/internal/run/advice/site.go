@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"serf/cmd/internal/run/release"
 	"serf/cmd/internal/run/releasecmd"
 	"serf/cmd/internal/run/runcmd"
 	"serf/cmd/internal/run/wire"
@@ -22,7 +23,7 @@ func HasReplied(s wire.ReleaseStatus) bool {
 func canInstall(s wire.ReleaseStatus) bool { return HasReplied(s) && s.State != stateMaintenance }
 
 func isDownAfterInstall(s wire.ReleaseStatus) bool {
-	return s.Version == Unfinished && (s.State == stateDown || s.State == stateHeld)
+	return s.Version == release.Unfinished && (s.State == stateDown || s.State == stateHeld)
 }
 
 // servers returns the sorted servers whose reports satisfy is.

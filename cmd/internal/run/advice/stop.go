@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"serf/cmd/internal/run/release"
 	"serf/cmd/internal/run/wire"
 )
 
@@ -50,7 +51,7 @@ func (r Release) stays() (all []Line) {
 	}
 	isHalfInstalled := func(server wire.ReleaseStatus) bool {
 		isIdle := server.State != stateInstalling && server.State != stateMaintenance
-		return server.Version == Unfinished && isIdle && !slices.Contains(s.CatchingUp, server.Member)
+		return server.Version == release.Unfinished && isIdle && !slices.Contains(s.CatchingUp, server.Member)
 	}
 	if names := r.servers(isHalfInstalled); len(names) > 0 {
 		all, isLeftOver = append(all, linef("An unfinished install stays on %s for now.", listNames(names))), true

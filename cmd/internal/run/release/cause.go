@@ -3,8 +3,7 @@ package release
 import "cmp"
 
 // Cause says why the result of a run or a release is as it is, so that callers need not search its
-// text. Several fields can be set. Other hosts have chosen its texts. It is also the public type
-// run.Cause.
+// text. Several fields can be set. Other hosts have chosen its texts.
 type Cause struct {
 	MemberFailed, MemberLeft bool // MemberLeft includes a member that is leaving
 	AgentRestarted           bool

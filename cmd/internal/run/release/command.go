@@ -78,6 +78,7 @@ type Command struct {
 	members map[string]Member
 	targets map[string]*target
 	stamp   Stamp
+	purpose Purpose // empty until the survey has ended
 
 	stage   stage
 	round   *round // the questions of the stage; nil between two looks, and in an undo
@@ -182,7 +183,7 @@ func (c *Command) Replied(now time.Time, q Question, r Reply) {
 // Rule "A stop undoes and a cancel does not".
 func (c *Command) Interrupt() {
 	if c.summary.Problem == "" {
-		c.summary.Interrupted = true
+		c.summary.Cause.Interrupted = true
 	}
 	c.isCancelled = true
 	c.abandon("the command was interrupted")
@@ -191,7 +192,7 @@ func (c *Command) Interrupt() {
 // yield ends the command because a later release has begun. That may be an urgent rollback, with
 // which an undo would compete for turns.
 func (c *Command) yield() {
-	c.summary.Superseded, c.isCancelled = true, true
+	c.summary.Cause.Superseded, c.isCancelled = true, true
 	c.abandon(detailSuperseded)
 }
 

@@ -21,7 +21,7 @@ func (c *Command) install(now time.Time) {
 	switch {
 	case !c.rollout.isDone():
 		for _, start := range c.rollout.next(now, c.targets) {
-			start.Purpose, start.HasWorked = c.summary.Purpose, c.rollout.hasWorked
+			start.Purpose, start.HasWorked = c.purpose, c.rollout.hasWorked
 			c.effects.Start = append(c.effects.Start, start)
 		}
 	case c.isCommittingEarly() && !c.rollback.commit.isComplete():

@@ -129,7 +129,7 @@ func TestUndoTreatsEachServerOfABatchByItsResult(t *testing.T) {
 		{"f", Failed, "not undone: in maintenance", FullCause{}},
 	})
 	want(t, "the summary", s.done, &Summary{
-		ExitStatus: ExitNotCommitted, Problem: "the install has failed on c", Servers: 6, Installed: []string{"b", "f"}, Purpose: ForLease,
+		ExitStatus: ExitNotCommitted, Problem: "the install has failed on c", Servers: 6, Installed: []string{"b", "f"}, IsLeased: true,
 	})
 }
 
@@ -219,7 +219,7 @@ func TestCommitCombinesTheRepliesOfAllServers(t *testing.T) {
 	}
 	s.run(sec)
 	want(t, "the summary", s.done, &Summary{
-		ExitStatus: ExitIncomplete, Committed: true, Servers: 11, Superseded: true, Purpose: ForLease,
+		ExitStatus: ExitIncomplete, Committed: true, Servers: 11, Cause: Cause{Superseded: true}, IsLeased: true,
 		Installed: []string{"h"}, Lacking: strings.Fields("a b c d e f g x y z"),
 	})
 }
@@ -285,7 +285,7 @@ func TestSupersededStartIsReportedAsSkipped(t *testing.T) {
 	s.finish("a", is(Superseded, detailSuperseded))
 	s.wantStarts()
 	want(t, "the report", s.reports[0], Report{Server: "a", Outcome: Skipped, Detail: detailSuperseded})
-	want(t, "Superseded", s.done.Superseded, true)
+	want(t, "Superseded", s.done.Cause.Superseded, true)
 }
 
 func TestUnknownOutcomeWithARevertNeedsNoUndo(t *testing.T) {

@@ -74,7 +74,7 @@ func (c *Command) Notice() *Notice {
 		return nil
 	}
 	return &Notice{
-		Stamp: c.stamp, Version: c.options.Version, Purpose: c.summary.Purpose,
+		Stamp: c.stamp, Version: c.options.Version, Purpose: c.purpose,
 		HasFailed: c.summary.Problem != "", HasEnded: c.stage == stageDone, GoesOn: c.rollback != nil,
 	}
 }

@@ -21,20 +21,28 @@ const (
 
 const detailReplaced = "it no longer has this release"
 
-// Summary describes the end of a command. See run.ReleaseSummary for the other fields.
+// Summary describes the end of a command.
 type Summary struct {
+	// ExitStatus is 0 after a success, 1 if no script has started, 2 after a failure or an
+	// interruption, and 3 if servers lack a committed release. A rollback can be committed with 2.
 	ExitStatus int
 	Committed  bool
-	Problem    string
-	TooFew     bool
-	Servers    int
-	Installed  []string
-	Lacking    []string
-
-	// Superseded reports that a later release has begun. Interrupted reports that Problem is an
-	// interruption.
-	Superseded, Interrupted bool
-	Purpose                 Purpose // empty if the survey has not ended
+	// Problem is the reason for the exit status 1 or 2. TooFew reports that it is about MinUp.
+	Problem string
+	TooFew  bool
+	// Servers is the number of servers, without those that have left or are in maintenance.
+	Servers int
+	// Installed are the servers that have confirmed the version after a commit. Without a commit,
+	// they are the servers that may have it. After a stop that has come too late, they have the
+	// committed release.
+	Installed []string
+	// Lacking are the servers that cause the exit status 3.
+	Lacking []string
+	// Cause can have Superseded, and Interrupted if that is the Problem.
+	Cause Cause
+	// IsLeased reports that servers give up the version by themselves unless it is committed.
+	// IsRollback reports that they do not, because it was first wanted before the wanted version.
+	IsLeased, IsRollback bool
 }
 
 // hasAnsweredCommit returns false while the server is still writing, or may be restarting.
@@ -164,19 +172,19 @@ func (c *Command) concludeCommit() {
 		return status != nil && status.Wanted == c.stamp
 	}
 	if !slices.ContainsFunc(slices.Sorted(maps.Keys(c.round.replies)), confirms) {
-		c.summary.Problem, c.summary.Interrupted = "no server has confirmed the commit", false
+		c.summary.Problem, c.summary.Cause.Interrupted = "no server has confirmed the commit", false
 		if c.summary.Committed {
 			c.summary.Problem = "no server has confirmed the end of the rollback"
 		}
 		c.conclude()
 		return
 	}
-	c.summary.Problem, c.summary.Interrupted = "", false // an interruption has come too late
+	c.summary.Problem, c.summary.Cause.Interrupted = "", false // an interruption has come too late
 	servers := c.allServers()
 	reservesCount := reservesOutnumber(servers)
 	for _, m := range servers {
 		verdict, lacks := c.judgeCommit(m, reservesCount)
-		c.summary.Superseded = c.summary.Superseded || verdict.Outcome == Superseded
+		c.summary.Cause.Superseded = c.summary.Cause.Superseded || verdict.Outcome == Superseded
 		switch last := c.target(m.Name).report; {
 		case last == nil:
 			c.report(m.Name, verdict)

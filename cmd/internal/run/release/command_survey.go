@@ -54,7 +54,7 @@ func (c *Command) survey(now time.Time) {
 	// The clock alone fails after a release from a host whose clock was ahead. A counter alone
 	// fails if the servers with the latest stamp are away: their release would win on their return.
 	c.stage = stageSign
-	c.effects.Sign = &Proposal{Millis: max(now.UnixMilli(), top.Millis+1), Servers: c.available(), IsRollback: c.summary.Purpose == ForRollback}
+	c.effects.Sign = &Proposal{Millis: max(now.UnixMilli(), top.Millis+1), Servers: c.available(), IsRollback: c.purpose == ForRollback}
 }
 
 // choosePolicy decides from the survey how the command treats failures, and servers that are down.
@@ -66,8 +66,9 @@ func (c *Command) choosePolicy() {
 		t.hasServed = !t.isDown || t.status.ServedDuring == c.options.Version
 		statuses = append(statuses, t.status)
 	}
-	c.summary.Purpose = choosePurpose(c.options, statuses)
-	if c.summary.Purpose == ForRollback {
+	c.purpose = choosePurpose(c.options, statuses)
+	c.summary.IsLeased, c.summary.IsRollback = c.purpose == ForLease, c.purpose == ForRollback
+	if c.purpose == ForRollback {
 		c.rollback = newRollback(statuses)
 	}
 }
@@ -133,7 +134,7 @@ func (c *Command) Signed(stamp Stamp, refusals map[string]Result) {
 		return
 	}
 	c.stage, c.rollout = stageInstall, newRollout(servers, c.options)
-	c.rollout.isRollback = c.summary.Purpose == ForRollback
+	c.rollout.isRollback = c.purpose == ForRollback
 }
 
 func (c *Command) isSelected(server string) bool {

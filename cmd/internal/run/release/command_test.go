@@ -63,7 +63,7 @@ func playCases(t *testing.T, cases map[string]commandCase) {
 			for _, name := range slices.Sorted(maps.Keys(y.call.reports)) {
 				results = append(results, is(y.call.reports[name].Outcome, y.call.reports[name].Detail))
 			}
-			y.call.summary.Purpose = "" // see TestOnlyANewVersionHasALease
+			y.call.summary.IsLeased, y.call.summary.IsRollback = false, false // see TestOnlyANewVersionHasALease
 			want(t, "the summary", *y.call.summary, c.summary)
 			want(t, "the results", results, c.results)
 			if c.versions != nil {
@@ -101,7 +101,7 @@ func failed(problem, installed string) Summary {
 }
 
 func refused(problem string, servers int) Summary {
-	return Summary{ExitStatus: ExitNotStarted, Problem: problem, Servers: servers, Interrupted: problem == interrupted, Superseded: problem == detailSuperseded}
+	return Summary{ExitStatus: ExitNotStarted, Problem: problem, Servers: servers, Cause: Cause{Interrupted: problem == interrupted, Superseded: problem == detailSuperseded}}
 }
 
 var (

@@ -90,8 +90,8 @@ func CheckVersion(version string) error {
 	return nil
 }
 
-// Outcome is how an install or an undo has ended. It is also the public type run.Outcome, which has
-// further values, such as "denied".
+// Outcome is how an install or an undo has ended. Runs use the same type, with further values
+// such as "denied".
 type Outcome string
 
 // Outcomes after which a script has started, or may have started.

@@ -13,8 +13,8 @@ import (
 	"serf/cmd/internal/run/wire"
 )
 
-// stateLeft is the wire.ReleaseStatus.State of a server that has left.
-const stateLeft = "left"
+// StateLeft is the wire.ReleaseStatus.State of a server that has left.
+const StateLeft = "left"
 
 // Overview is what the servers of a service report. Replies are not signed, and other hosts
 // have chosen their texts. Its versions are valid ones, except those in Servers.
@@ -99,7 +99,7 @@ func (r Release) askServers(ctx context.Context) (s siteStatus, _ error) {
 		case release.HasFailed:
 			s.servers = append(s.servers, wire.ReleaseStatus{Member: name, Service: r.Service, State: string(wire.Unreachable), Error: release.DetailFailed})
 		case release.HasLeft:
-			s.servers = append(s.servers, wire.ReleaseStatus{Member: name, Service: r.Service, State: stateLeft})
+			s.servers = append(s.servers, wire.ReleaseStatus{Member: name, Service: r.Service, State: StateLeft})
 		}
 	}
 	slices.SortFunc(s.servers, func(a, b wire.ReleaseStatus) int { return cmp.Compare(a.Member, b.Member) })
@@ -148,7 +148,7 @@ func (s siteStatus) overview(now time.Time) Overview {
 	isInstalling := o.Running != nil && !o.Running.IsSilent
 	if len(history) > 0 && !isInstalling {
 		isUnknown := func(server wire.ReleaseStatus) bool {
-			return server.State != stateLeft && s.statuses[server.Member] == nil
+			return server.State != StateLeft && s.statuses[server.Member] == nil
 		}
 		o.Outlook = release.Outlook(s.statuses, release.Release{Version: history[0].Version, Stamp: wanted}, !slices.ContainsFunc(s.servers, isUnknown))
 	}

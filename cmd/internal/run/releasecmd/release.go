@@ -36,26 +36,7 @@ type Release struct {
 
 // Summary describes the end of a release.
 type Summary struct {
-	// ExitStatus is 0 after a success, 1 if no script has started, 2 after a failure or an
-	// interruption, and 3 if servers lack a committed release. A rollback can be committed with 2.
-	ExitStatus int
-	Committed  bool
-	// Problem is the reason for the exit status 1 or 2. TooFew reports that it is about MinUp.
-	Problem string
-	TooFew  bool
-	// Servers is the number of servers, without those that have left or are in maintenance.
-	Servers int
-	// Installed are the servers that have confirmed the version after a commit. Without a commit,
-	// they are the servers that may have it. After a stop that has come too late, they have the
-	// committed release.
-	Installed []string
-	// Lacking are the servers that cause the exit status 3.
-	Lacking []string
-	// Cause can have Superseded, and Interrupted if that is the Problem.
-	Cause release.Cause
-	// IsLeased reports that servers give up the version by themselves unless it is committed.
-	// IsRollback reports that they do not, because it was first wanted before the wanted version.
-	IsLeased, IsRollback bool
+	release.Summary
 
 	// The following describe a stop. Stopped is the version whose release it has stopped, or empty.
 	// IsLeased is about that release, and HasReacted reports that its command has noticed the stop.
@@ -65,15 +46,6 @@ type Summary struct {
 	Keeping map[string][]string
 	// CatchingUp are the servers that still install the wanted version by themselves.
 	CatchingUp []string
-}
-
-func newSummary(s *release.Summary) Summary {
-	return Summary{
-		ExitStatus: s.ExitStatus, Committed: s.Committed, Problem: s.Problem, TooFew: s.TooFew,
-		Servers: s.Servers, Installed: s.Installed, Lacking: s.Lacking,
-		Cause:    wire.Cause{Superseded: s.Superseded, Interrupted: s.Interrupted},
-		IsLeased: s.Purpose == release.ForLease, IsRollback: s.Purpose == release.ForRollback,
-	}
 }
 
 // Run releases the version, or with StopScripts ends the installs in progress and, without

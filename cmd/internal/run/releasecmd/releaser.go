@@ -70,7 +70,7 @@ func (r *releaser) run(ctx context.Context) (Summary, error) {
 		r.notices.sendLast(ctx)
 	}
 	r.bypass.wait()
-	return newSummary(done), err
+	return Summary{Summary: *done}, err
 }
 
 // loop drives the machine until the command has ended.

@@ -37,7 +37,7 @@ func TestFilesOfOtherProgramsAreForeign(t *testing.T) {
 }
 
 func TestRemainsOfAReleaseFileAreNotForeign(t *testing.T) {
-	stored, err := os.ReadFile("../../run/internal/releasemember/testdata/releases-1.json")
+	stored, err := os.ReadFile("../releasemember/testdata/releases-1.json")
 	testutil.Require(t, err)
 	whole := string(stored)
 	for n := range len(whole) + 1 {

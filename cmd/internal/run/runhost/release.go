@@ -8,8 +8,7 @@ type Announcer interface {
 	Announce(service string, a release.Announcement)
 }
 
-// Checks is what package check offers to "serf run" and "serf release". Services cannot grow,
-// because programs may pass their own to run.Server.SetServices.
+// Checks is what package check offers to "serf run" and "serf release".
 type Checks interface {
 	Services
 	Announcer

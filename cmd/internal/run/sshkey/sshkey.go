@@ -58,7 +58,7 @@ type Key struct {
 	path string // empty for a key in ssh-agent
 }
 
-// Signer implements run.Signer.
+// Signer implements runcmd.Signer.
 type Signer struct {
 	// Identity is a private key, or the public key of one in ssh-agent. If it is empty, the keys of
 	// ssh-agent and of Home/.ssh are offered.
@@ -74,7 +74,7 @@ type Signer struct {
 	Tried []Key
 }
 
-// Keys implements run.Signer.
+// Keys implements runcmd.Signer.
 func (s *Signer) Keys(ctx context.Context) (fingerprints []string, choose bool) {
 	if s.Identity != "" {
 		return nil, false
@@ -197,7 +197,7 @@ func newKey(name string, public ssh.PublicKey) Key {
 	return Key{Name: name, Fingerprint: ssh.FingerprintSHA256(public), Public: line}
 }
 
-// Sign implements run.Signer. The error is ErrNoKeygen or a *SignError.
+// Sign implements runcmd.Signer. The error is ErrNoKeygen or a *SignError.
 func (s *Signer) Sign(ctx context.Context, fingerprint, namespace string, message []byte) ([]byte, error) {
 	if s.Identity == file.Redacted {
 		return nil, &SignError{Key: "-identity or SERF_IDENTITY", Text: NotAPath}

@@ -83,7 +83,8 @@ type DrainReply struct {
 	Cause string // why it does not confirm; may be empty
 }
 
-// These are the reasons of a load balancer that have a field in Cause.
+// These are the reasons of a load balancer that have a field in Cause. Their texts continue a
+// sentence.
 var (
 	ErrLastServer      = errors.New(detailLastServer)
 	ErrOthersUnreached = errors.New(detailUnreached)

@@ -86,7 +86,7 @@ func checkReferences(t *testing.T, clone string) {
 		}
 		return err
 	}))
-	if found[publicPath+"/agent"] == "" || found[publicPath+"/agent/internal/handlerstatus.Status"] == "" {
+	if found[publicPath+"/agent"] == "" || found[publicPath+"/swim/internal/table.Info"] == "" {
 		t.Errorf("got the references %q, want a command of the manual and a link in a comment among them", found)
 	}
 	for target, file := range found {
