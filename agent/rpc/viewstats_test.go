@@ -1,10 +1,17 @@
 package rpc
 
 import (
+	"context"
+	"errors"
+	"net/netip"
 	"reflect"
 	"testing"
+	"time"
 
+	"serf/agent"
+	"serf/membership"
 	"serf/sim/testutil"
+	"serf/swim"
 )
 
 func TestGenerationChangesOnlyWithTheMembers(t *testing.T) {
@@ -30,4 +37,28 @@ func TestGenerationChangesOnlyWithTheMembers(t *testing.T) {
 	testutil.Want(t, "generation after an event", generation(), first)
 	testutil.Require(t, c.UpdateTags(t.Context(), map[string]string{"role": "web"}, nil))
 	testutil.Want(t, "new generation after a new tag", generation() != first, true)
+}
+
+func TestHungEventLoopDoesNotConfirmItsView(t *testing.T) {
+	hung, resume := make(chan struct{}), make(chan struct{})
+	cluster := membership.DefaultLocal()
+	cluster.Swim.Name = "b"
+	cluster.Swim.AdmitMerge = func([]swim.MemberState) error {
+		close(hung)
+		<-resume
+		return errors.New("no member is admitted")
+	}
+	a, err := agent.Start(agent.Config{Cluster: cluster, Bind: netip.MustParseAddrPort("127.0.0.1:0")})
+	testutil.Require(t, err)
+	defer a.Shutdown()
+	defer close(resume)
+	_, addr := startServer(t, ForAgent(a), ServerConfig{})
+	c, peer := dialClient(t, addr, ""), startAgent(t).View().Local.Addr.String()
+	go func() { _, _ = a.Join(t.Context(), []string{peer}, false) }()
+	<-hung
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if got, err := c.ViewStats(ctx); err == nil {
+		t.Errorf("got %v, want no reply", got)
+	}
 }

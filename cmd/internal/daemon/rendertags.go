@@ -25,13 +25,16 @@ const seeConfirmations = "see the manual: troubleshooting.md#a-load-balancer-doe
 func (f *renderedFiles) tagChecks(tags servicetag.Tags, members []*agent.Member) (checks []doctor.Check) {
 	files := f.filesByService()
 	for _, service := range tags.Lists() {
-		checks = append(checks, f.checkTag(service, tags.ListFile(service), files[service], serversOf(service, members)))
+		checks = append(checks, f.checkTag(service, tags.ListFile(service), files[service], members))
 	}
 	for _, service := range slices.Sorted(maps.Keys(files)) {
+		if tags.ListFile(service) != "" {
+			continue
+		}
 		// A list for Munin or memcached needs no tag.
 		hasVersion := func(t servicetag.Tags) bool { return t.Service(service).Version != "" }
 		servers := serversOf(service, members)
-		if tags.ListFile(service) == "" && slices.ContainsFunc(servers, hasVersion) {
+		if slices.ContainsFunc(servers, hasVersion) {
 			// The agent cannot know which of several files a load balancer reads.
 			for _, r := range files[service] {
 				checks = append(checks, f.missingTag(service, r.File, len(files[service]), servers))
@@ -63,12 +66,12 @@ func hasFile(reports []*renderReport, file string) bool {
 
 // checkTag returns the finding about a tag that is set. lists has a report for each file with a
 // list of the service.
-func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, servers []servicetag.Tags) doctor.Check {
+func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, members []*agent.Member) doctor.Check {
 	key := servicetag.Name(service).ListsKey()
 	tag := journal.QuoteUnprintable(key + "=" + file)
 	c := doctor.Check{ID: "render", Result: doctor.Warn}
-	switch err := f.confirmDrain(file, service, "", false, false); {
-	case err == nil:
+	err := f.confirmDrain(file, service, "", false, false)
+	if err == nil { // each "serf info" gets here, so this case does not read the members
 		c.Result, c.Text = doctor.OK, "this load balancer can confirm the drains of releases ("+tag+")"
 		var others []string
 		for _, r := range lists {
@@ -79,6 +82,9 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, se
 		if len(others) > 0 {
 			c.Text += "; they do not wait for the list in " + display.First(others, shownFilesMax, ", ")
 		}
+		return c
+	}
+	switch servers := serversOf(service, members); {
 	case len(servers) == 0:
 		// With lists_web for the service http, releases go ahead without this load balancer.
 		c.Text = fmt.Sprintf("the tag %s protects no release: this agent knows no server of the service %q, and cannot confirm drains: %v",
