@@ -2,6 +2,8 @@
 // members: they keep no state, and only reply.
 //
 // Start with [NewTransport] and [Measure].
+//
+// Its API is not stable.
 package standin
 
 import (
