@@ -54,6 +54,7 @@ var stableNames = map[string][]string{
 // changeableParts are the fields and methods of stable types that exist only for this module.
 var changeableParts = []string{
 	"agent.Agent.ForDoctor", "agent.Agent.ForRuns", "agent.Agent.ForValues",
+	"agent.ForCompat.Stats", "agent.ForCompat.Present",
 	"membership.Config.Shared", "membership.Config.Populated", "membership.Config.Recovered",
 	"membership.Config.SnapshotEnabled",
 	"swim.Config.Directory", "swim.Config.Population", "swim.Config.Variant",

@@ -7,11 +7,10 @@ import (
 	"io"
 	"time"
 
+	"github.com/ugorji/go/codec"
+
 	"serf/agent/doctor"
 	"serf/agent/rpc"
-	"serf/cmd/internal/run/releasecmd"
-	"serf/cmd/internal/run/runcmd"
-	"serf/cmd/internal/run/wire"
 	"serf/sim/real/process"
 )
 
@@ -95,10 +94,15 @@ func (c *client) readLog() error {
 
 // relayRun asks the agent for the state of its releases, which takes one request.
 func (c *client) relayRun() error {
-	list := func(context.Context) ([]wire.Member, error) {
-		return []wire.Member{{Name: "real", Status: "alive", Tags: map[string]string{"port_api": "8080"}}}, nil
+	var request []byte
+	format := &codec.MsgpackHandle{WriteExt: true}
+	codec.NewEncoderBytes(&request, format).MustEncode(map[string]any{"Version": 4, "Step": "status", "Member": "real", "Service": "api"})
+	reply, err := c.rpc.RelayRun(c.t.Context(), "real", request)
+	var fields struct{ Status map[string]any }
+	if err == nil && (codec.NewDecoderBytes(reply, format).Decode(&fields) != nil || fields.Status == nil) {
+		return fmt.Errorf("the reply %q has no status", reply)
 	}
-	return errorOf(releasecmd.Release{Command: runcmd.Command{Service: "api", Relay: c.rpc.RelayRun, List: list}}.Overview(c.t.Context()))
+	return err
 }
 
 func (c *client) queryAll() error {
