@@ -8,8 +8,10 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -19,6 +21,10 @@ import (
 // pruneBatchMax is the number of removals that wait for their broadcast together. It is enough to
 // fill the packets of gossip, and few enough to be sent within the default broadcast_timeout.
 const pruneBatchMax = 32
+
+// pruneStopTimeout is how long the batch in progress may continue after a signal. The manual's cron
+// job is stopped 5 s before its next run, and a hung agent must not make the two overlap.
+const pruneStopTimeout = 3 * time.Second
 
 // pruneMembers removes members and prints their names. Each removal waits until the agent has
 // gossiped it, so the command never gets ahead of the cluster.
@@ -35,24 +41,51 @@ func (p *program) pruneMembers(c *cli.Context, first *rpc.Client, names []string
 	}
 	// When the timeout of a cron job ends, the batch in progress must still be printed.
 	stopped := make(chan os.Signal, 1)
-	signal.Notify(stopped, syscall.SIGTERM)
+	signal.Notify(stopped, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(stopped)
+	ctx, cancel := endAfterSignal(c.Context, pruneStopTimeout)
+	defer cancel()
+
+	unconfirmed := 0 // the first of names, whose removal has failed
+	defer func() { p.hintAboutUnconfirmed(names[:unconfirmed]) }()
 	for len(names) > 0 {
 		if len(stopped) > 0 {
 			return failure("Not all members were pruned: stopped with %d to go; run the command again", len(names))
 		}
 		batch := names[:min(len(names), len(clients))]
-		failed, err := p.pruneBatch(c.Context, clients, batch)
-		if err != nil {
-			if _, isRejection := errors.AsType[*rpc.RemoteError](err); !isRejection || len(batch) == 1 {
-				return failure("Error pruning %s: %v", printable(failed[0]), err)
-			}
-			// With slow gossip or a short broadcast_timeout, only a smaller batch is sent in time.
-			clients = clients[:len(batch)/2]
-		}
+		failed, err := p.pruneBatch(ctx, clients, batch)
 		names = slices.Concat(failed, names[len(batch):])
+		unconfirmed = len(failed) + max(unconfirmed-len(batch), 0)
+		if err == nil || len(stopped) > 0 {
+			continue
+		}
+		if _, isRejection := errors.AsType[*rpc.RemoteError](err); !isRejection || len(batch) == 1 {
+			return failure("Error pruning %s: %v", printable(failed[0]), err)
+		}
+		// With slow gossip or a short broadcast_timeout, only a smaller batch is sent in time.
+		clients = clients[:len(batch)/2]
 	}
 	return nil
+}
+
+// endAfterSignal returns a context that ends a delay after SIGINT or SIGTERM.
+func endAfterSignal(parent context.Context, delay time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
+	signalled, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(signalled, func() { time.AfterFunc(delay, cancel) })
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// hintAboutUnconfirmed names the members that the agent may have removed without telling its peers.
+// Another run would not find them, and would succeed.
+func (p *program) hintAboutUnconfirmed(names []string) {
+	if len(names) > 0 {
+		p.hint("run serf force-leave -prune NAME for each of these members, which other agents may still list: " +
+			printable(strings.Join(names, ", ")))
+	}
 }
 
 // pruneBatch removes members concurrently, each through its own client, and prints their names. It

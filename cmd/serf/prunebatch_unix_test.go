@@ -41,8 +41,8 @@ func pruneFailed(t *testing.T, n int, cfg rpc.ServerConfig, remove func(context.
 	}
 	view := agent.RatedView{View: &membership.View{Local: members[0], Members: members}, Quality: agent.ViewJoined}
 	addr := serveBackend(t, ratedBackend{removingBackend{remove: remove}, view}, cfg)
-	out, _, status = runOn(addr, false, "prune", writeLister(t, "echo n1"))
-	return names, out, status
+	out, hints, status := runOn(addr, false, "prune", writeLister(t, "echo n1"))
+	return names, out + hints, status
 }
 
 func TestPruneSharesRoundsOfGossip(t *testing.T) {
@@ -116,4 +116,32 @@ func TestStoppedPrunePrintsAllThatItHasRemoved(t *testing.T) {
 	testutil.Want(t, "message", message, fmt.Sprintf("stopped with %d to go; run the command again\n", kept))
 	wasKept := func(name string) bool { _, ok := removed.Load(name); return !ok }
 	testutil.WantList(t, "printed", strings.Fields(printed), slices.DeleteFunc(names, wasKept)...)
+}
+
+func TestFailedPruneNamesEachUnconfirmedMember(t *testing.T) {
+	t.Parallel()
+	names, out, status := pruneFailed(t, pruneBatchMax+5, rpc.ServerConfig{}, func(_ context.Context, name string) error {
+		if name < "web0003" {
+			return nil
+		}
+		return membership.ErrForceLeaveTimeout
+	})
+	testutil.Want(t, "exit status", status, exitFailure)
+	_, listed, _ := strings.Cut(out, "may still list: ")
+	testutil.Want(t, "unconfirmed members", listed, strings.Join(names[3:pruneBatchMax], ", ")+"\n")
+}
+
+// The test is not parallel, because it sends a signal to its process.
+func TestStoppedPruneDoesNotWaitForAHungAgent(t *testing.T) {
+	resume := make(chan struct{})
+	defer close(resume)
+	_, out, status := pruneFailed(t, 1, rpc.ServerConfig{}, func(context.Context, string) error {
+		err := syscall.Kill(os.Getpid(), syscall.SIGTERM)
+		<-resume
+		return err
+	})
+	testutil.Want(t, "exit status", status, exitFailure)
+	if !strings.Contains(out, "stopped with 1 to go") || !strings.HasSuffix(out, "may still list: web0000\n") {
+		t.Errorf("got %q, want the stop and the unconfirmed member", out)
+	}
 }
