@@ -148,13 +148,17 @@ func TestFloodOfEventsDoesNotFillTheLog(t *testing.T) {
 		testutil.Want(t, "lines in a minute", countLines(log, ": flood"), eventLinesMax+5)
 		testutil.Want(t, "lines with a count", countLines(log, ": flood (1999 similar lines suppressed)"), 4)
 
+		send(flood, "flood", 1000, 0)
+		send(flood, "deploy", 1, 0)
+		testutil.Want(t, "lines of a rare event during the flood", countLines(log, ": deploy"), 1)
+
 		other := map[eventbus.EventType]eventbus.EventType{eventbus.User: eventbus.Query, eventbus.Query: eventbus.User}[flood]
 		send(other, "other", 10, 0)
 		testutil.Want(t, "lines of the other type", countLines(log, ": other"), 10)
 		send(eventbus.MemberFailed, "", eventLinesMax+1, 0)
 		testutil.Want(t, "lines about members", countLines(log, "member-failed"), eventLinesMax+1)
 
-		now = now.Add(10 * time.Second)
+		now = now.Add(20 * time.Second)
 		send(flood, "calm", 20*20, 50*time.Millisecond)
 		testutil.Want(t, "lines at an ordinary rate", countLines(log, ": calm"), 20*20)
 	}

@@ -22,61 +22,73 @@ type limit struct {
 	subjects map[string]*window // at most limitSubjectsMax
 	swept    time.Time          // last removal of subjects whose interval has ended
 	rest     window             // of all further subjects
+	all      window             // of all subjects together; see PrintfLimitedAbove
 }
 
 // window is the latest interval with lines about one subject.
 type window struct {
 	last       time.Time // start of the interval
-	written    int
+	offered    int
 	allowed    int
-	suppressed uint64
+	suppressed uint64 // since the last line
 }
 
 // PrintfLimited adds a line unless one with the same key was added less than 10 seconds ago. The
 // next line of the key contains the number of suppressed ones. Keys are constants of the program.
 func (j *Journal) PrintfLimited(key string, level Level, component, format string, args ...any) {
-	j.limited(1, key, "", level, component, format, args...)
+	j.limited(0, 1, key, "", level, component, format, args...)
 }
 
 // PrintfLimitedFor is like PrintfLimited, but limits the lines about each subject separately. The
 // subject is the peer, member or error that the line names. If more than 64 subjects have lines
 // within 10 seconds, the others share a limit.
 func (j *Journal) PrintfLimitedFor(subject, key string, level Level, component, format string, args ...any) {
-	j.limited(1, key, subject, level, component, format, args...)
+	j.limited(0, 1, key, subject, level, component, format, args...)
 }
 
 // PrintfLimitedN is like PrintfLimited, but allows n lines in 10 seconds. If there are more, it
 // allows only one line in each of the following intervals until the rate falls again, so that a
 // long burst does not fill the log.
 func (j *Journal) PrintfLimitedN(n int, key string, level Level, component, format string, args ...any) {
-	j.limited(n, key, "", level, component, format, args...)
+	j.limited(0, n, key, "", level, component, format, args...)
 }
 
-func (j *Journal) limited(n int, key, subject string, level Level, component, format string, args ...any) {
+// PrintfLimitedAbove adds each line that PrintfLimitedN would add, and each that PrintfLimitedFor
+// would. A flood of lines about one subject therefore does not hide those about another.
+func (j *Journal) PrintfLimitedAbove(n int, subject, key string, level Level, component, format string, args ...any) {
+	j.limited(n, 1, key, subject, level, component, format, args...)
+}
+
+// limited adds a line if it is among the first nAll of its key, or the first n of its subject.
+func (j *Journal) limited(nAll, n int, key, subject string, level Level, component, format string, args ...any) {
 	if j == nil {
 		return
 	}
 	now := j.now()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	line := Line{At: now, Level: level, Component: component}
-	w := j.limit(key).window(now, subject)
-	if !w.over(now) {
-		if w.written >= w.allowed {
-			w.suppressed++
-			return
-		}
-		w.written++
-		j.add(line, "", format, args...)
+	l := j.limit(key)
+	w := l.window(now, subject)
+	fitsKey, fitsSubject := l.all.admit(now, nAll), w.admit(now, n)
+	if !fitsKey && !fitsSubject {
+		w.suppressed++
 		return
 	}
-	suffix := suppressed(w.suppressed)
-	w.allowed = n
-	if uint64(w.written)+w.suppressed > uint64(n) && now.Sub(w.last) < 2*limitInterval {
-		w.allowed = 1
+	j.add(Line{At: now, Level: level, Component: component}, suppressed(w.suppressed), format, args...)
+	w.suppressed = 0
+}
+
+// admit counts a line, and reports whether it is within the limit of n lines in an interval.
+func (w *window) admit(now time.Time, n int) bool {
+	if w.over(now) {
+		w.allowed = n
+		if w.offered > n && now.Sub(w.last) < 2*limitInterval {
+			w.allowed = min(n, 1)
+		}
+		w.last, w.offered = now, 0
 	}
-	w.last, w.written, w.suppressed = now, 1, 0
-	j.add(line, suffix, format, args...)
+	w.offered++
+	return w.offered <= w.allowed
 }
 
 // suppressed returns the end of a line after n similar ones that were not logged.

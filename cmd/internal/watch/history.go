@@ -151,8 +151,8 @@ var loggedKinds = map[string]string{
 // parseChange returns the change that the text of a log line describes.
 func parseChange(text string) (r record, ok bool) {
 	// After a flood of events, the agent adds the number of lines that it has suppressed.
-	if rest, isCounted := strings.CutSuffix(text, " similar lines suppressed)"); isCounted {
-		text, _, _ = strings.CutLast(rest, " (")
+	if strings.HasSuffix(text, " similar lines suppressed)") || strings.HasSuffix(text, " similar line suppressed)") {
+		text, _, _ = strings.CutLast(text, " (")
 	}
 	if name, ok := strings.CutPrefix(text, "agent: Received event: user-event: "); ok {
 		return record{kind: "user", name: unquote(name)}, true
