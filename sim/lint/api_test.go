@@ -51,10 +51,10 @@ var stableNames = map[string][]string{
 	},
 }
 
-// changeableParts are the fields and methods of stable types that exist only for this module.
+// changeableParts are the types, fields and methods of stable packages that exist only for this module.
 var changeableParts = []string{
 	"agent.Agent.ForDoctor", "agent.Agent.ForRuns", "agent.Agent.ForValues",
-	"agent.ForCompat.Stats", "agent.ForCompat.Present",
+	"agent.ForClients", "agent.ForCompat",
 	"membership.Config.Shared", "membership.Config.Populated", "membership.Config.Recovered",
 	"membership.Config.SnapshotEnabled",
 	"swim.Config.Directory", "swim.Config.Population", "swim.Config.Variant",
@@ -120,7 +120,7 @@ func stableRoots(t *testing.T, lines []string) (roots []string) {
 func reachedLines(lines, roots, omitted []string) (reached []string) {
 	linesOf := make(map[string][]string)
 	for _, line := range lines {
-		if slices.Contains(omitted, nameOf(line)) {
+		if slices.Contains(omitted, nameOf(line)) || slices.Contains(omitted, declarationOf(line)) {
 			continue
 		}
 		owners := []string{declarationOf(line)}
@@ -209,13 +209,18 @@ func TestChangeablePartsSaySo(t *testing.T) {
 	}
 }
 
-// partComments returns the comments of the fields and methods in a folder, by "Type.Name".
+// partComments returns the comments of the types, fields and methods in a folder, by "Type" or
+// "Type.Name".
 func partComments(t *testing.T, folder string) map[string]string {
 	comments := make(map[string]string)
 	for _, f := range sourceFiles(t, folder) {
 		owner := ""
 		for n := range ast.Preorder(f) {
 			switch n := n.(type) {
+			case *ast.GenDecl:
+				if n.Tok == token.TYPE && len(n.Specs) == 1 {
+					comments[n.Specs[0].(*ast.TypeSpec).Name.Name] = n.Doc.Text()
+				}
 			case *ast.TypeSpec:
 				owner = n.Name.Name
 			case *ast.Field:

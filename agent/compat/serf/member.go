@@ -32,7 +32,7 @@ func nameOf(value int, names ...string) string {
 	return names[value]
 }
 
-// Member is a copy of the state of a member. The caller may modify it, including its tags, but see
+// Member is a copy of the state of a member. The caller may modify it; for Tags and Addr, see
 // [Serf.Members]. Programs serve it as JSON, so the names and the order of its fields are fixed.
 type Member struct {
 	Name   string

@@ -54,7 +54,7 @@ func TestFile(t *testing.T) {
 		{"only comments", "#10.0.0.1", 0, "PATH contains no addresses; write one per line"},
 		{"too large", many + many, 0, "PATH has more than 1048576 bytes"},
 		{"binary", "10.0.0.1\n\x00\x00", 0, "PATH: line 2, column 1: a zero byte, as in binary files and in UTF-16 without " +
-			"a byte order mark; save the file as UTF-8"},
+			"a byte order mark; delete it, or save the file as UTF-8"},
 	} {
 		testutil.WriteFile(t, path, tt.content)
 		got, err := Source{file: path}.Read(t.Context())

@@ -30,8 +30,14 @@ type TextError struct {
 }
 
 func (e *TextError) Error() string {
-	return fmt.Sprintf("line %d, column %d: %s; save the file as UTF-8", e.Line, e.Column, e.Problem)
+	remedy := "save the file as UTF-8"
+	if e.Problem == zeroByte { // it is valid in UTF-8, so an editor would keep it
+		remedy = "delete it, or " + remedy
+	}
+	return fmt.Sprintf("line %d, column %d: %s; %s", e.Line, e.Column, e.Problem, remedy)
 }
+
+const zeroByte = "a zero byte, as in binary files and in UTF-16 without a byte order mark"
 
 // Text returns the text that an editor or a shell stored in content: UTF-8, or UTF-16 with a byte
 // order mark. The result has no byte order mark, and its lines end in "\n". Bytes that are not
@@ -57,7 +63,7 @@ func DecodeText(content []byte) ([]byte, error) {
 	}
 	problem := "a damaged character"
 	if r, size := utf8.DecodeRune(text[i:]); r == 0 {
-		problem = "a zero byte, as in binary files and in UTF-16 without a byte order mark"
+		problem = zeroByte
 	} else if size == 1 {
 		problem = fmt.Sprintf("the byte %#02x, which is not valid in UTF-8", text[i])
 	}

@@ -28,11 +28,11 @@ func TestUnknownEncodingErrorHasPosition(t *testing.T) {
 		"\uFEFFäö\xfc":               "line 1, column 3: the byte 0xfc, which is not valid in UTF-8" + save,
 		"{\r\"a\": \"\x80\"}":        "line 2, column 7: the byte 0x80, which is not valid in UTF-8" + save,
 		"\xff\xfea\x00\x00\xdeb\x00": "line 1, column 2: a damaged character" + save,
-		"{\x00}\x00":                 "line 1, column 2: " + zeroProblem + save,
+		"{\x00}\x00":                 "line 1, column 2: " + zeroProblem + "; delete it, or save the file as UTF-8",
 		"\xff\xfea\x00\n\x00b":       "line 2, column 1: a damaged character" + save,
 		"\xfe\xff\x00a\xd8\x3d":      "line 1, column 2: a damaged character" + save,
 		"\xfe\xff\xd8\x3d\x00a\x00":  "line 1, column 1: a damaged character" + save,
-		"\xff\xfe\x00\x00a\x00":      "line 1, column 1: " + zeroProblem + save,
+		"\xff\xfe\x00\x00a\x00":      "line 1, column 1: " + zeroProblem + "; delete it, or save the file as UTF-8",
 	} {
 		if got, err := DecodeText([]byte(content)); err == nil || err.Error() != want {
 			t.Errorf("%q: got %q, %v, want %s", content, got, err, want)

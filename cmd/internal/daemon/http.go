@@ -17,6 +17,7 @@ import (
 	"serf/agent/httpapi"
 	"serf/agent/journal"
 	"serf/agent/rpc"
+	"serf/cmd/internal/daemon/handler"
 	"serf/membership"
 )
 
@@ -71,7 +72,8 @@ func (a *agentProcess) serveHTTP() error {
 		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Verdict: a.doctor.Verdict, Log: a.log,
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
 		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.fixedToken(), Anonymous: anonymous,
-		Hosts: a.config.HTTPHosts, Handlers: a.handlerStatuses, Values: a.values,
+		Hosts: a.config.HTTPHosts, Values: a.values,
+		Handlers:  func() []httpapi.HandlerStatus { return handlerStatuses(a.handlers.Status()) },
 		OnRefusal: a.handlers.NoteRefusal,
 	})
 	a.web.server.Store(server)
@@ -91,8 +93,9 @@ func (a *agentProcess) serveHTTP() error {
 	return nil
 }
 
-func (a *agentProcess) handlerStatuses() (list []httpapi.HandlerStatus) {
-	for _, s := range a.handlers.Status() {
+// handlerStatuses omits the scripts, which can contain secrets.
+func handlerStatuses(all []handler.Status) (list []httpapi.HandlerStatus) {
+	for _, s := range all {
 		list = append(list, httpapi.HandlerStatus{
 			Filters: s.Filters, Runs: s.Runs, Failed: s.Failed, FailedInRow: s.FailedInRow, LastError: s.LastError,
 			LastFailure: s.LastFailure, RunningSince: s.RunningSince, Queued: s.Queued,

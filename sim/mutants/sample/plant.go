@@ -33,7 +33,7 @@ var testCode = regexp.MustCompile(`test/|/invariants\w*\.go$|^broadcast/check\.g
 // the go command.
 func plant(ctx context.Context, dir, tags string, areas []area) (all []mutation, overlay string, err error) {
 	sources := map[string][]byte{switchFolder + "/planted.go": switchSource}
-	firstID := 0
+	firstID, isPlanted := 0, make(map[string]bool)
 	for _, a := range areas {
 		args := []string{"list", "-tags", tags, "-f", `{{.ImportPath}} {{join .GoFiles " "}}`}
 		for _, p := range strings.Fields(a.packages) {
@@ -45,6 +45,10 @@ func plant(ctx context.Context, dir, tags string, areas []area) (all []mutation,
 		}
 		for line := range strings.Lines(list) {
 			fields := strings.Fields(strings.TrimPrefix(line, "serf/"))
+			if isPlanted[fields[0]] {
+				continue // a package belongs to the first area that includes it
+			}
+			isPlanted[fields[0]] = true
 			firstID += idsPerPackage
 			mutations, err := plantPackage(sources, fields[0], fields[1:], firstID)
 			if err != nil {
