@@ -20,8 +20,8 @@ func TestEachMemberIsReportedWithItsOwnClockOffset(t *testing.T) {
 	for _, check := range c.checks {
 		got[check.Member], _, _ = strings.Cut(check.Text, ";")
 	}
-	const pair = "2 members (b, c): the clock differs from that of this host by 5h0m0s"
+	const pair = "2 members (b, c): the clock differs from this host's by 5h0m0s"
 	testutil.WantEqual(t, "texts", got, map[string]string{
-		"a": "a: the clock differs from that of this host by 8h0m0s", "b": pair, "c": pair,
+		"a": "a: the clock differs from this host's by 8h0m0s", "b": pair, "c": pair,
 	})
 }

@@ -113,7 +113,7 @@ func (c *conclusion) addFindings(findings []finding, total int) {
 		})
 		isSpecific := strings.Contains(first.remedy, first.addr.Addr().String()) || strings.Contains(first.remedy, " "+first.inRemedy())
 		if len(same) > 1 && isSpecific && (len(same) < total || first.remote) {
-			first.remedy = fmt.Sprintf("these steps take %s as an example; %s", first.inRemedy(), first.remedy)
+			first.remedy = fmt.Sprintf("these steps use %s as an example; %s", first.inRemedy(), first.remedy)
 		}
 		c.addShared(same, first, total)
 	}
@@ -126,7 +126,7 @@ func (c *conclusion) addShared(peers []*peer, f finding, total int) {
 	if len(peers) == 1 {
 		check.Text = peers[0].label() + ": " + f.text
 	} else if len(peers) == total && !f.remote {
-		check.Remedy = fmt.Sprintf("all paths are affected, so begin with this host (%v); %s", c.local.advertised.Addr(), f.remedy)
+		check.Remedy = fmt.Sprintf("all paths are affected, so start with this host (%v); %s", c.local.advertised.Addr(), f.remedy)
 	}
 	check.Text += c.shared(peers)
 	if i := slices.IndexFunc(peers, c.isNamed); i >= 0 && f.id != "failures" {

@@ -28,25 +28,25 @@ func (c *conclusion) loss() {
 			shares = append(shares, fmt.Sprintf("%s %.0f %%", quote(p.name), 100*(1-p.small.share())))
 		}
 	}
-	const places = "look for a congested or faulty link: ip -s link; look for a firewall that limits the rate or has a full connection table; " +
-		"look on a third host for one address with two hardware addresses: ip monitor neigh"
-	check := Check{ID: "loss", Result: Warn, Text: "packet loss on the way to members and back: " + shorten(shares) + c.shared(lossy)}
+	const places = "look for a congested or faulty link: ip -s link; look for a firewall that is rate-limiting or has a full connection table; " +
+		"on a third host, look for an IP address with two hardware addresses: ip monitor neigh"
+	check := Check{ID: "loss", Result: Warn, Text: "round-trip packet loss to members: " + shorten(shares) + c.shared(lossy)}
 	switch {
 	case len(measured) == 0:
 		// Without a measurement, neither loss nor its absence is known.
 	case len(lossy) == 0:
 		c.ok("loss", "%d of %d pings were acked", total.acked, total.sent)
 	case c.local.dropped > 0:
-		check.Text, check.Remedy = check.Text+"; the receive buffer of this agent has overflowed during the test", floodRemedy
+		check.Text, check.Remedy = check.Text+"; this agent's receive buffer overflowed during the test", floodRemedy
 		c.addFor(lossy, check)
 	case len(lossy) == 1 && lossy[0].silentTail >= samplesMin && lossy[0].silentTail+lostMin > lossy[0].small.lost():
 		c.addShared(lossy, finding{result: Warn, id: "loss", remedy: "run serf doctor again",
-			text: "its acks ended during the test: the member or the path has just failed, or a firewall limits the number of packets"}, 0)
+			text: "stopped sending acks during the test: either the member or the path just failed, or a firewall is limiting the number of packets"}, 0)
 	case len(lossy) == len(measured) && len(lossy) > 1:
-		check.Remedy = "all paths lose packets, so begin with this host and its network; " + places
+		check.Remedy = "all paths lose packets, so start with this host and its network; " + places
 		c.addFor(lossy, check)
 	default:
-		check.Remedy = fmt.Sprintf("run serf doctor on %s: if it loses packets to all members, begin with that host, otherwise with the path; %s",
+		check.Remedy = fmt.Sprintf("run serf doctor on %s: if it loses packets to all members, start with that host, otherwise with the path; %s",
 			lossy[0].inRemedy(), places)
 		c.addFor(lossy, check)
 	}
@@ -74,8 +74,8 @@ func (p *peer) exceeds(rtt, limit time.Duration, l *local) bool {
 const wanProbeTimeout = 3 * time.Second
 
 const (
-	stallRemedy = "check the CPU and memory of this host, and the CPU limit of the agent; " + seeResources
-	floodRemedy = "find out what floods this agent, and check the CPU of this host; " + seeResources + restartsHere
+	stallRemedy = "check this host's CPU and memory, and the agent's CPU limit; " + seeResources
+	floodRemedy = "find out what is flooding this agent, and check this host's CPU; " + seeResources + restartsHere
 )
 
 // isStarved reports whether this process has missed so much of the test that silence proves
@@ -87,17 +87,17 @@ func (c *conclusion) delay() {
 	l := &c.local
 	first := ""
 	if l.stalled > l.ProbeTimeout && (l.stalls > 1 || l.stalled > diag.LongStall) {
-		c.add(Warn, "delay", stallRemedy, "this agent did not run for %v during the test, so that it acks pings too late", rounded(l.stalled))
-		first = "the stalls of this agent can be the cause, so begin with them; "
+		c.add(Warn, "delay", stallRemedy, "this agent did not run for %v during the test, so it acks pings too late", rounded(l.stalled))
+		first = "this agent's stalls may be the cause, so start with those; "
 	}
 	byRTT := func(a, b *peer) int { return cmp.Compare(a.medianRTT(), b.medianRTT()) }
 	if late := c.where(func(p *peer) bool { return p.isLate(l) }); len(late) > 0 {
 		p := slices.MaxFunc(late, byRTT)
 		f := finding{result: Warn, id: "delay",
-			text:   fmt.Sprintf("round trips take %v to %v, and probes wait only %v", rounded(p.rtts[0]), rounded(slices.Max(p.rtts)), l.ProbeTimeout),
-			remedy: fmt.Sprintf("%sping -c 10 %s; if that is fast, check the load and the CPU limit of that host, otherwise the link", first, p.addr.Addr())}
+			text:   fmt.Sprintf("round trips take %v to %v, but probes wait only %v", rounded(p.rtts[0]), rounded(slices.Max(p.rtts)), l.ProbeTimeout),
+			remedy: fmt.Sprintf("%sping -c 10 %s; if that is fast, check that host's load and CPU limit, otherwise check the link", first, p.addr.Addr())}
 		if p.rtts[0] <= l.ProbeTimeout/2 {
-			f.text += ": possibly that agent stalls, or a link is congested"
+			f.text += ": that agent may be stalling, or a link may be congested"
 		} else if l.ProbeTimeout < wanProbeTimeout {
 			f.remedy += "; if the member is that far away, set -profile=wan on all agents and restart them" + restartsAnywhere
 		}
@@ -149,9 +149,9 @@ func (c *conclusion) paths() {
 		from, to := first.helper.addr, first.target.addr
 		open := fmt.Sprintf("if a firewall is the cause, open %d/UDP in both directions between %s and %s", to.Port(), from.Addr(), to.Addr())
 		c.add(Warn, "paths", fmt.Sprintf("run serf doctor on %s, which tests that path; %s", first.helper.inRemedy(), cmp.Or(hairpin(from, to), open)),
-			"members respond to this agent, but get no ack from each other: %s", shorten(broken))
+			"some members respond to this agent but not to each other: %s", shorten(broken))
 	case working > 0:
-		c.ok("paths", "%s of other members reach each other over UDP", count(working, "pair"))
+		c.ok("paths", "%s of other members can reach each other over UDP", count(working, "pair"))
 	}
 }
 
@@ -175,8 +175,8 @@ func (c *conclusion) timing() {
 	for _, p := range reporting {
 		if text := describeTiming(*p.settings); text != own {
 			others = append(others, finding{peer: p, id: "timing", result: Warn,
-				text:   fmt.Sprintf("%s, but this agent has %s, so that one can mark the other as failed too early", text, own),
-				remedy: "give these keys the same values on all agents, and restart those that change" + restartsAnywhere})
+				text:   fmt.Sprintf("%s, but this agent has %s, so one may mark the other as failed too early", text, own),
+				remedy: "use the same values for these settings on all agents, and restart the agents you change" + restartsAnywhere})
 		}
 	}
 	c.addFindings(others, len(reporting))
@@ -217,8 +217,8 @@ func (c *conclusion) clocks() {
 	for _, offset := range slices.Sorted(maps.Keys(byOffset)) {
 		off := byOffset[offset]
 		c.addFor(off, Check{ID: "clock", Result: Warn, Remedy: "find the hosts whose date is wrong: date -u; " + seeClock,
-			Text: fmt.Sprintf("%s: the clock differs from that of this host by %v; "+
-				"a host that is behind can run old events after its start, and logs and certificates are affected",
+			Text: fmt.Sprintf("%s: the clock differs from this host's by %v; "+
+				"a host that is behind can replay old events when its agent starts, and logs and certificates are affected",
 				listMembers(off), offset)})
 	}
 }
@@ -251,10 +251,10 @@ func (c *conclusion) keys() {
 		c.addUnfinished(lacking, fmt.Sprintf("a key is installed on only %d of %d members; using it would lock out", fewest, len(c.keyrings)))
 	}
 	if len(otherPrimary) > 0 {
-		c.addUnfinished(otherPrimary, "members encrypt with another primary key than this agent")
+		c.addUnfinished(otherPrimary, "some members encrypt with a different primary key than this agent")
 	}
 	if len(lacking)+len(otherPrimary) == 0 {
-		c.ok("key", "the %d members that have responded have the same keys", len(c.keyrings))
+		c.ok("key", "the %d members that responded have the same keys", len(c.keyrings))
 	}
 }
 
@@ -270,6 +270,6 @@ func (c *conclusion) addUnfinished(names []string, text string) {
 		peers[i], quoted[i] = cmp.Or(known[name], &peer{name: name}), quote(name)
 	}
 	c.addFor(peers, Check{ID: "key", Result: Warn, Text: text + ": " + shorten(quoted),
-		Remedy: "serf keys -list shows the keys; find the key file with the newest key of the cluster; " +
-			"unless a change of keys is in progress, finish the last one with that file: serf keys -rotate=- -key-file=FILE"})
+		Remedy: "serf keys -list shows the keys; find the key file that holds the cluster's newest key; " +
+			"unless a key change is in progress, finish the last one with that file: serf keys -rotate=- -key-file=FILE"})
 }

@@ -111,11 +111,11 @@ func (c *conclusion) outages(silent []*peer) (single []*peer) {
 		f := finding{id: "peer", result: Warn,
 			text: fmt.Sprintf("no contact with these %d of the %d other members%s", len(group), total, c.otherLink(p)),
 			remedy: fmt.Sprintf("check the path to them, for example: ip route get %[1]v; ping -c 3 %[1]v; if ping works, %s; "+
-				"if it does not, check the routers and switches in between, and whether their hosts are up", p.addr.Addr(), c.open(p, both))}
+				"if it does not, check the routers and switches in between, and whether those hosts are up", p.addr.Addr(), c.open(p, both))}
 		if i := slices.IndexFunc(group, func(p *peer) bool { return p.stream.best() == diag.Rejected }); i >= 0 {
 			f.result, f.text, f.remedy = Fail, f.text+": a firewall rejects connections, for example to "+quote(group[i].name), c.open(group[i], both)
 		} else if slices.ContainsFunc(group, (*peer).lacksRoute) {
-			f.text += ": for some or all of them, this host or a router has no route"
+			f.text += ": this host or a router has no route to some or all of them"
 		}
 		if len(group) == total {
 			f.remedy += c.duplicateTest(p)
@@ -130,7 +130,7 @@ func (c *conclusion) outages(silent []*peer) (single []*peer) {
 const flapsMin, crashLoopPause = 3, 5 * time.Minute
 
 // onlyHistory is a step for failures that may be over.
-const onlyHistory = "if the cause has been repaired, do nothing: failures are listed for an hour"
+const onlyHistory = "if the cause is already fixed, there is nothing to do: failures stay listed for an hour"
 
 // earlierFailures reports the failures of the last hour, which the tests cannot see. Restarts are
 // harmless unless they repeat, and so is a single failure of a single member.
@@ -154,12 +154,12 @@ func (c *conclusion) earlierFailures() {
 		}
 	}
 	c.addFailures(crashing, looping[slices.ContainsFunc(crashing, func(p *peer) bool { return p.failedFor < crashLoopPause })], 0,
-		"unless these were planned restarts, find out on %s why the agent exits: journalctl -u serf, or its log")
-	c.addFailures(flapping, Warn, len(all), "run serf doctor on %s; look for stalls and lost links at that time, in the logs of agents, hosts and routers; "+onlyHistory)
+		"unless these were planned restarts, find out why the agent on %s keeps exiting: journalctl -u serf, or its log")
+	c.addFailures(flapping, Warn, len(all), "run serf doctor on %s; check the agent, host and router logs for stalls and link failures at that time; "+onlyHistory)
 	c.addFailures(harmless, OK, 0, "")
 	if seen := c.where(func(p *peer) bool { return p.failuresSeen >= flapsMin }); len(seen) > 0 {
-		c.add(looping[c.local.Uptime < crashLoopPause], "failures", onlyHistory+"; "+fmt.Sprintf("serf doctor NAME on %s, with the name of this agent, shows "+
-			"the cause that it has recorded; unless these were planned restarts, read the logs of this agent and its host", seen[0].inRemedy()),
+		c.add(looping[c.local.Uptime < crashLoopPause], "failures", onlyHistory+"; "+fmt.Sprintf("on %s, run serf doctor NAME with this agent's name to "+
+			"see the recorded cause; unless these were planned restarts, check the agent and system logs on this host", seen[0].inRemedy()),
 			"this agent has failed %d times in the last hour, as seen by %s", seen[0].failuresSeen, quote(seen[0].name))
 	}
 }
@@ -176,8 +176,8 @@ func (c *conclusion) addFailures(group []*peer, result Result, total int, remedy
 		if span, _ := lastFailures(group); len(c.together(group, (*peer).sinceFailure)) == 1 {
 			how = fmt.Sprintf(", within %v of each other", span)
 		}
-		text = fmt.Sprintf("failed in the last hour%s, for example %s %s", how, quote(p.name), count(p.failures, "time"))
+		text = fmt.Sprintf("failed in the last hour%s; for example, %s failed %s", how, quote(p.name), count(p.failures, "time"))
 	}
-	text += fmt.Sprintf(", last %v ago (%v)", p.failedFor.Round(time.Second), p.failure)
+	text += fmt.Sprintf(", most recently %v ago (%v)", p.failedFor.Round(time.Second), p.failure)
 	c.addShared(group, finding{id: "failures", result: result, text: text, remedy: strings.Replace(remedy, "%s", p.inRemedy(), 1)}, total)
 }

@@ -65,18 +65,18 @@ func (c *conclusion) peers() {
 	c.lostMembers()
 	c.namedMember(healthy)
 	if untested := filter(healthy, func(p *peer) bool { return p.newFlow.sent == 0 }); len(untested) > 0 {
-		c.skip("udp", "%s: not tested whether a firewall admits UDP only as replies", listMembers(untested))
+		c.skip("udp", "%s: not tested whether a firewall allows only UDP replies", listMembers(untested))
 	}
 	if len(unclear) > 0 {
-		c.skip("peer", "%s: some tests got no reply, which packet loss or delay can explain", listMembers(unclear))
+		c.skip("peer", "%s: some tests got no reply, possibly because of packet loss or latency", listMembers(unclear))
 	}
 	switch {
 	case c.local.quick:
 		c.skip("peer", "a quick run does not test members")
 	case len(c.members)+len(c.untested) == 0:
-		c.skip("peer", "this agent knows no other member")
+		c.skip("peer", "this agent does not know of any other members")
 	case c.badAddress:
-		c.skip("peer", "members were not judged, because they cannot reach this agent")
+		c.skip("peer", "members were not evaluated, because they cannot reach this agent")
 	case len(c.untested) > 0:
 		c.skip("peer", "%s not tested; to test one: serf doctor NAME", count(len(c.untested), "other member"))
 	}
@@ -94,13 +94,13 @@ func (c *conclusion) lostMembers() {
 		return
 	}
 	check := Check{ID: "peer", Result: Warn,
-		Text: listMembers(lost) + ": in the snapshot of this agent, but not reached since its start; that blocks a rotation of keys",
+		Text: listMembers(lost) + ": in this agent's snapshot, but not reached since the agent started; this blocks key rotation",
 		Remedy: "check that the host is up and connected, and start the agent there; " +
-			"if it runs, one side may have missed a rotation: run serf doctor there, and " + comparePrimary + "; "}
+			"if it is already running, one side may have missed a rotation: run serf doctor there, and " + comparePrimary + "; "}
 	if len(lost) == 1 {
 		check.Remedy += "if the member is gone for good: " + forceLeave(lost[0].name, nil)
 	} else {
-		check.Remedy += "serf info lists them as lost_names; only for those that are gone for good: serf force-leave NAME"
+		check.Remedy += "serf info lists them as lost_names; remove only those that are gone for good: serf force-leave NAME"
 	}
 	if slices.ContainsFunc(lost, c.isNamed) {
 		check.Result = Fail
@@ -119,7 +119,7 @@ func (p *peer) hasOtherLabel() bool {
 func (c *conclusion) labels() {
 	if others := filter(slices.Concat(c.members, c.untested), (*peer).hasOtherLabel); len(others) > 0 {
 		c.addShared(others, finding{id: "label", remedy: compareLabels + "; " + seeLabels,
-			text: "this agent drops packets from there because of their cluster label: possibly one side has missed a step of changing the label"}, 0)
+			text: "this agent drops packets from there because of their cluster label: one side may have missed a step in a label change"}, 0)
 	}
 }
 
@@ -139,8 +139,8 @@ func (c *conclusion) namedMember(healthy []*peer) {
 	case name == c.local.name:
 		check.Result, check.Text = OK, quote(name)+" is this agent"
 	case i < 0:
-		check.Result, check.Text = Fail, fmt.Sprintf("this agent knows no member with the name %s", quote(name))
-		check.Remedy = "compare the name with serf members; if that agent has not joined, run serf doctor on its host"
+		check.Result, check.Text = Fail, fmt.Sprintf("this agent does not know of a member named %s", quote(name))
+		check.Remedy = "check the name against serf members; if that agent has not joined, run serf doctor on its host"
 	default:
 		p := c.members[i]
 		check.Result, check.Address, check.Text = Skip, p.addr.String(), fmt.Sprintf("%s is %v in the member list", p.label(), p.status)
@@ -185,10 +185,10 @@ func (c *conclusion) absence(p *peer) finding {
 		// f already names that cause, and no witness changes it.
 	case c.local.SendsLabel && p.stream.best() == diag.Closed && (len(witnesses) > 0 || swim.SameAddr(p.heardFrom, p.addr)):
 		f = finding{remote: true, remedy: fmt.Sprintf("%s; run serf doctor on %s; %s", compareLabels, p.inRemedy(), seeLabels),
-			text: "its agent runs, but closes connections without a reply: possibly it lacks the cluster label that this agent sends, " +
-				"or it is out of connections or file descriptors"}
+			text: "its agent is running, but closes connections without replying: it may be missing the cluster label that this agent sends, " +
+				"or be out of connections or file descriptors"}
 	case len(witnesses) > 0:
-		f = c.brokenPath(p, "its agent runs, and other members reach it, but this agent does not: ")
+		f = c.brokenPath(p, "its agent is running and other members can reach it, but this agent cannot: ")
 		if !p.lacksRoute() && p.sendErr == nil && p.stream.best() != diag.HostDown {
 			f.remedy += c.duplicateTest(p)
 		}
@@ -197,27 +197,27 @@ func (c *conclusion) absence(p *peer) finding {
 		if p.heardFrom.Addr() == p.addr.Addr() {
 			from = fmt.Sprint("port ", p.heardFrom.Port())
 		}
-		f = finding{id: "nat", text: fmt.Sprintf("its agent runs and sends from %s, but does not respond at the address that it announces", from),
+		f = finding{id: "nat", text: fmt.Sprintf("its agent is running and sends from %s, but does not respond at its advertised address", from),
 			remedy: fmt.Sprintf("run serf doctor on %s, which tests its -bind and -advertise, and the path back", p.inRemedy())}
 		if owner != "" {
-			f.text += ", which is that of " + quote(owner)
+			f.text += ", which belongs to " + quote(owner)
 		}
 	case owner == c.local.name && c.local.BetterAdvertise != "":
 		// Hosts with the same NAT interface, as in Vagrant, all choose its address.
 		f = finding{result: Warn, remote: true, text: "it announces the same address as this agent",
-			remedy: fmt.Sprintf("if the member runs, run serf doctor on its host; set -advertise=%s and restart the agent", c.local.BetterAdvertise) + restartsHere}
+			remedy: fmt.Sprintf("if the member is up, run serf doctor on its host; set -advertise=%s and restart the agent", c.local.BetterAdvertise) + restartsHere}
 	case owner != "", p.anyone.replied():
 		f = finding{result: Warn, remote: true, text: c.successor(p, owner),
-			remedy: "if the member runs, run serf doctor on its host; " + seeAddress}
+			remedy: "if the member is up, run serf doctor on its host; " + seeAddress}
 	case p.heardFrom.IsValid():
-		f = c.brokenPath(p, "its agent runs and its packets arrive here, but it does not respond: ")
+		f = c.brokenPath(p, "its agent is running and its packets arrive here, but it does not respond: ")
 	case p.hasStopped() && (p.stream.best() == diag.NoAnswer || p.stream.best() == diag.HostDown):
 		f = finding{result: Warn, remote: true, remedy: "check that the host is up and connected, and start the agent there",
 			text: "its host refused connections when it failed, and does not answer now, as after a shutdown"}
 	case p.stream.best() == diag.NoAnswer && len(doubters) == 0:
 		f.remedy += c.duplicateTest(p)
 	case len(doubters) > 0 && !f.remote:
-		f.text += "; other members get no ack either"
+		f.text += "; it does not respond to other members either"
 	}
 	if f.result == Warn && !p.isAlive() {
 		f.remedy += "; if the member is gone for good: " + forceLeave(p.name, p.tags)
@@ -245,43 +245,43 @@ func forceLeave(name string, tags servicetag.Tags) string {
 // unreachable describes the streams to a member or join address where no agent is known to run.
 func (c *conclusion) unreachable(p *peer) finding {
 	ip, host := p.addr.Addr(), p.inRemedy()
-	listener := fmt.Sprintf("on %s: ss -ltnp 'sport = :%d' names the program", host, p.addr.Port())
+	listener := fmt.Sprintf("to find the program, run on %s: ss -ltnp 'sport = :%d'", host, p.addr.Port())
 	switch outcome := p.stream.best(); {
 	case c.lacksFamily(p):
 		return c.otherFamily(p)
 	case p.lacksRoute():
 		return finding{result: Warn, text: "this host or a router has no route to it", remedy: c.routes(p)}
 	case sockerr.Prohibited(p.sendErr):
-		return finding{text: "the firewall of this host does not let packets out to it", remedy: c.allowOut(p, both)}
+		return finding{text: "this host's firewall blocks outgoing packets to it", remedy: c.allowOut(p, both)}
 	case outcome == diag.Local:
 		return finding{text: fmt.Sprintf("this host cannot open connections to it: %v", cause(p.stream.err[outcome])),
 			remedy: "look for the cause of that error on this host"}
 	case outcome == diag.Rejected:
 		return finding{text: "a firewall rejects connections to it", remedy: c.open(p, both)}
 	case outcome == diag.OtherProtocol:
-		return finding{result: Warn, remote: true, text: "another program responds on its port, not with gossip", remedy: listener}
+		return finding{result: Warn, remote: true, text: "a program that does not speak the gossip protocol responds on its port", remedy: listener}
 	case outcome == diag.Closed:
 		f := finding{result: Warn, remote: true, remedy: listener + "; " + compareLabels,
-			text: "connections are accepted and closed without a reply: possibly it is not the gossip port of an agent, " +
-				"or a proxy has no agent behind it, or the cluster labels differ"}
+			text: "connections are accepted and closed without a reply: this may not be an agent's gossip port, " +
+				"a proxy may have no agent behind it, or the cluster labels may differ"}
 		// Behind NAT, a connection to a public address also comes from one.
 		if netaddr.IsPublic(ip) || netaddr.IsPublic(c.local.advertised.Addr()) {
-			f.text += ", or that agent has no encryption key and therefore ignores public addresses"
-			f.remedy += "; read the log of that agent"
+			f.text += ", or that agent may have no encryption key and therefore ignore public addresses"
+			f.remedy += "; check that agent's log"
 		}
 		return f
 	case outcome == diag.Refused:
 		return finding{result: Warn, remote: true,
 			text:   "its host refuses connections: the agent has stopped or listens elsewhere, unless a firewall or another host answers in its place",
-			remedy: fmt.Sprintf("run serf doctor on %s; if no agent runs there, read its log for why it stopped, and start it", host)}
+			remedy: fmt.Sprintf("run serf doctor on %s; if the agent is not running, check its log to see why it stopped, then start it", host)}
 	case outcome == diag.Silent && (p.name == "" || p.stream.count[outcome] >= streamsMin):
 		return finding{remote: true, remedy: listener + "; if ps shows it as stopped (T), resume it: kill -CONT PID",
-			text: "connections are accepted, but nothing replies: possibly the agent is frozen, or a hung program or a proxy has its port"}
+			text: "connections are accepted, but nothing replies: the agent may be frozen, or a hung program or a proxy may be using its port"}
 	case outcome == diag.HostDown:
-		return finding{result: Warn, text: "the network finds no host at its address: the host or a link on the way is down, or the address has changed" + c.otherLink(p),
+		return finding{result: Warn, text: "no host was found at its address: the host or a link on the way is down, or the address has changed" + c.otherLink(p),
 			remedy: fmt.Sprintf("check the power, link and address of %s; check the route to it: ip route get %v", host, ip)}
 	}
-	return finding{result: Warn, text: "no answer: possibly its host is down or disconnected, or a firewall or router drops the packets",
+	return finding{result: Warn, text: "no answer: its host may be down or disconnected, or a firewall or router may be dropping the packets",
 		remedy: fmt.Sprintf("ping -c 3 %v; if that works, %s; if not, check the host and the route to it", ip, c.open(p, both))}
 }
 
@@ -304,11 +304,11 @@ func hairpin(a, b netip.AddrPort) string {
 	if a.Addr() != b.Addr() || a.Addr().IsLoopback() {
 		return ""
 	}
-	return fmt.Sprintf("check whether the two agents are behind NAT without hairpin, since both advertise %v; %s", a.Addr(), seeAddress)
+	return fmt.Sprintf("check whether the two agents are behind NAT without hairpinning, since both advertise %v; %s", a.Addr(), seeAddress)
 }
 
 func (c *conclusion) allowOut(p *peer, protocols string) string {
-	return fmt.Sprintf("allow outgoing packets to "+protocols+" in the firewall of this host (%v)", p.addr.Port(), c.local.advertised.Addr())
+	return fmt.Sprintf("allow outgoing packets to "+protocols+" in this host's firewall (%v)", p.addr.Port(), c.local.advertised.Addr())
 }
 
 // routes returns the steps that show the routes between this agent and p.
@@ -328,8 +328,8 @@ func (c *conclusion) duplicateTest(p *peer) string {
 	if c.local.link.hardware == "" {
 		return ""
 	}
-	return fmt.Sprintf("; on %s, or on the router in between: ip neigh show %v; a hardware address other than %s there means "+
-		"that the entry is wrong, or that another host has the address of this agent", p.inRemedy(), c.local.advertised.Addr(), c.local.link.hardware)
+	return fmt.Sprintf("; on %s, or on the router in between: ip neigh show %v; a hardware address other than %s means "+
+		"that the entry is wrong, or that another host is using this agent's address", p.inRemedy(), c.local.advertised.Addr(), c.local.link.hardware)
 }
 
 // lacksRoute reports whether the routes of this host or of a router do not lead to p.
@@ -352,9 +352,9 @@ func (c *conclusion) lacksFamily(p *peer) bool {
 func (c *conclusion) otherFamily(p *peer) finding {
 	family := map[bool]string{true: "IPv4", false: "IPv6"}
 	theirs, own := family[p.addr.Addr().Is4()], family[c.local.advertised.Addr().Is4()]
-	text := fmt.Sprintf("the address is %s, that of this agent is %s, and this agent cannot send to that %[1]s address", theirs, own)
+	text := fmt.Sprintf("its address is %s but this agent's is %s, and this agent cannot send to that %[1]s address", theirs, own)
 	if p.responds() {
-		text = fmt.Sprintf("the address is %s, that of this agent is %s, and the agent there cannot send to this %[2]s address", theirs, own)
+		text = fmt.Sprintf("its address is %s but this agent's is %s, and the agent there cannot send to this %[2]s address", theirs, own)
 	}
 	return finding{id: "address", remote: true, text: text,
 		remedy: c.routes(p) + "; " + seeAddress}
@@ -402,7 +402,7 @@ func (c *conclusion) witnesses(p *peer) (witnesses, doubters []*peer) {
 func (c *conclusion) successor(p *peer, owner string) string {
 	name := cmp.Or(owner, p.view.nameAt(p.addr))
 	if name == "" {
-		return "an agent with another name responds at its address"
+		return "an agent with a different name responds at its address"
 	}
 	if !c.knowsUs(p) && owner == "" {
 		return fmt.Sprintf("its address now leads to %s, which does not know this agent", quote(name))
@@ -438,21 +438,21 @@ const pingsSure = 50
 func (c *conclusion) packetProblem(p *peer) finding {
 	switch {
 	case p.small.blocked(p.source) && p.seenAs.IsValid() && c.local.lacksAddr(p.seenAs):
-		return finding{id: "nat", text: fmt.Sprintf("replies to %v do not arrive, and a NAT device changes the address of this host to %v", c.local.advertised, p.seenAs),
+		return finding{id: "nat", text: fmt.Sprintf("replies to %v do not arrive, and a NAT device rewrites this host's address to %v", c.local.advertised, p.seenAs),
 			remedy: seeAddress}
 	case p.small.blocked(p.source):
-		return finding{id: "udp", text: fmt.Sprintf("acks arrive if they go to the source of a ping, but not if they go to %v", c.local.advertised),
+		return finding{id: "udp", text: fmt.Sprintf("acks arrive when sent to the ping's source address, but not when sent to %v", c.local.advertised),
 			remedy: c.routes(p) + "; on both hosts, look for a firewall or NAT rule: nft list ruleset"}
 	case p.newFlow.blocked(p.small):
 		return repliesOnly("udp", "no response to pings from a new port", p.addr)
 	case p.small.acked+p.source.acked > 0, p.pingsSinceReply < pingsSure:
 		return finding{}
 	case sockerr.Prohibited(p.sendErr):
-		return finding{id: "udp", text: "the firewall of this host does not let UDP packets out to it", remedy: c.allowOut(p, udp)}
+		return finding{id: "udp", text: "this host's firewall blocks outgoing UDP packets to it", remedy: c.allowOut(p, udp)}
 	case p.sendErr != nil:
-		return finding{id: "udp", text: fmt.Sprintf("this host does not send UDP packets there (%v)", cause(p.sendErr)), remedy: c.routes(p)}
+		return finding{id: "udp", text: fmt.Sprintf("this host cannot send UDP packets to it (%v)", cause(p.sendErr)), remedy: c.routes(p)}
 	}
-	return finding{id: "udp", text: "no response over UDP, only over TCP: possibly a firewall drops UDP, or a NAT device or proxy forwards only TCP",
+	return finding{id: "udp", text: "no response over UDP, only over TCP: a firewall may be dropping UDP, or a NAT device or proxy may forward only TCP",
 		remedy: c.open(p, udp) + orRedirected}
 }
 
@@ -460,8 +460,8 @@ func (c *conclusion) packetProblem(p *peer) finding {
 // port do. It is a warning because a firewall that requires the gossip port as source does no harm.
 func repliesOnly(id, observed string, to netip.AddrPort) finding {
 	return finding{id: id, result: Warn,
-		text: observed + ", so that gossip may be lost after an idle time: possibly a firewall admits UDP only as replies " +
-			"or from the gossip port, or a NAT rule redirects new flows",
+		text: observed + ", so gossip may be lost after an idle period: a firewall may allow only UDP replies or UDP " +
+			"from the gossip port, or a NAT rule may redirect new flows",
 		remedy: fmt.Sprintf("open %d/UDP on %s for new connections from all members%s", to.Port(), to.Addr(), orRedirected)}
 }
 
@@ -472,10 +472,10 @@ func (c *conclusion) streamProblem(p *peer) finding {
 	if p.small.acked < streamsMin || !p.stream.blocked(p.small, p.medianRTT(), streamTimeout) {
 		return finding{}
 	}
-	f := finding{id: "tcp", text: "responds over UDP only, so that joins and full updates fail; over TCP, " + streamProblem(p.stream.best()),
+	f := finding{id: "tcp", text: "responds over UDP only, so joins and full updates fail; over TCP, " + streamProblem(p.stream.best()),
 		remedy: c.open(p, tcp) + orRedirected + "; " + c.routes(p)}
 	if p.stream.accepted() {
-		f.remedy = fmt.Sprintf("run serf doctor on %s; check where %d/TCP of %v is forwarded to", p.inRemedy(), p.addr.Port(), p.addr.Addr())
+		f.remedy = fmt.Sprintf("run serf doctor on %s; check where %d/TCP on %v is forwarded to", p.inRemedy(), p.addr.Port(), p.addr.Addr())
 	} else if p.stream.best() == diag.NoRoute {
 		f.remedy = c.routes(p)
 	}
@@ -492,9 +492,9 @@ func streamProblem(o diag.Outcome) string {
 	case diag.NoRoute:
 		return "there is no route"
 	case diag.HostDown:
-		return "the network reports that it finds no host at the address"
+		return "the network reports that the host is unreachable"
 	case diag.Closed, diag.Silent:
-		return "connections are accepted and get no reply, possibly because the agent is out of connections or file descriptors, or they lead elsewhere"
+		return "connections are accepted but get no reply, possibly because the agent is out of connections or file descriptors, or they lead elsewhere"
 	case diag.NoAnswer, diag.Local, "":
 		return "connections get no answer, possibly because a firewall drops the packets or a route is wrong"
 	}
@@ -512,8 +512,8 @@ func (c *conclusion) lengthProblem(p *peer) finding {
 		return f
 	}
 	return finding{id: f.id, result: Warn,
-		text:   "long packets do not get through, and short ones are lost or late: possibly a link is congested, or the MTU of the path is too small as well",
-		remedy: "begin with the findings about loss and delay, and run serf doctor again; if only long packets are still lost: " + f.remedy}
+		text:   "large packets do not get through, and small ones are lost or late: a link may be congested, or the path MTU may also be too small",
+		remedy: "start with the findings about loss and delay, then run serf doctor again; if only large packets are still lost: " + f.remedy}
 }
 
 // mtuProblem explains the loss of long packets or segments by a limit of the length.
@@ -523,20 +523,20 @@ func (c *conclusion) mtuProblem(p *peer) finding {
 	fitting, tooLong := fittingSize(p.long, p.small)
 	switch fittingBack, tooLongBack := fittingSize(p.back, p.small); {
 	case tooLong > 0:
-		f.text = fmt.Sprintf("no response to packets of %d bytes, only to shorter ones", tooLong)
+		f.text = fmt.Sprintf("no response to packets of %d bytes, only to smaller ones", tooLong)
 	case tooLongBack > 0 && fittingBack > 0: // if nothing comes back, the member does not relay
-		f.text = "its long packets do not reach this agent, only shorter ones"
+		f.text = "its large packets do not reach this agent, but smaller ones do"
 		fitting, tooLong = fittingBack, tooLongBack
 	case blocksStreams:
-		f.text = "long TCP segments do not arrive there, so that joins and full updates hang"
+		f.text = "large TCP segments do not reach it, so joins and full updates hang"
 		f.remedy = "compare the MTU of both hosts and of the links in between: ip link; " + seeNetwork
 		return f
 	default:
 		return finding{}
 	}
-	f.text += ": the MTU of the path is too small, or fragments are dropped, or a firewall limits the length"
+	f.text += ": the path MTU is too small, fragments are being dropped, or a firewall limits the packet size"
 	if l := c.local.link; l.mtu > 0 && l.mtu < tooLong {
-		f.text += fmt.Sprintf("; %s on this host has the MTU %d", l.name, l.mtu)
+		f.text += fmt.Sprintf("; %s on this host has an MTU of %d", l.name, l.mtu)
 	}
 	if fitting < packetLimitMin {
 		f.remedy = fmt.Sprintf("allow UDP packets of %d bytes; to find the limit: ping -M do -s %d %s, with smaller numbers until it works",
@@ -545,7 +545,7 @@ func (c *conclusion) mtuProblem(p *peer) finding {
 		f.remedy = fmt.Sprintf("set -packet-size-limit=%d (packet_size_limit) on all agents and restart them", c.fittingSizeOfAll()) + restartsAnywhere
 	}
 	if blocksStreams {
-		f.remedy += "; long TCP segments are lost too, so " + seeNetwork
+		f.remedy += "; large TCP segments are lost too, so " + seeNetwork
 	}
 	return f
 }
@@ -588,14 +588,14 @@ func (c *conclusion) disagreement(p *peer) finding {
 		// A name conflict or a broken path has its own finding, and explains different views.
 	case listed && entry.alive && !swim.SameAddr(entry.addr, l.advertised):
 		return finding{id: "views",
-			text:   fmt.Sprintf("lists the name of this agent at %v: another agent has the name, or this one has just moved", entry.addr),
-			remedy: fmt.Sprintf("if no agent runs at %v, wait until that member has failed; otherwise %s", entry.addr, seeNames)}
+			text:   fmt.Sprintf("lists this agent's name at %v: either another agent uses the name, or this agent has just moved", entry.addr),
+			remedy: fmt.Sprintf("if no agent is running at %v, wait until that member has failed; otherwise %s", entry.addr, seeNames)}
 	case !p.isAlive():
-		return finding{id: "views", result: Warn, text: fmt.Sprintf("there is a response, although this agent lists it as %v", p.status),
+		return finding{id: "views", result: Warn, text: fmt.Sprintf("responds, although this agent lists it as %v", p.status),
 			remedy: join}
 	case p.view != nil && !entry.alive:
 		f := finding{id: "views", text: "responds, but does not list this agent as a member: it rejects this agent, or has lost contact with it",
-			remedy: join + "; if that changes nothing, read its log"}
+			remedy: join + "; if that does not help, check its log"}
 		if listed {
 			f.result, f.text = Warn, "responds, but lists this agent as failed or left"
 		}
@@ -606,11 +606,11 @@ func (c *conclusion) disagreement(p *peer) finding {
 
 const (
 	comparePrimary = "compare primary_keys on both hosts: serf keys -list -format=json"
-	compareKeys    = comparePrimary + "; find the key file with the newest key of the cluster"
-	replaceKey     = "if both agents belong to one cluster, on each host with another primary key, " +
-		"copy the key file of the cluster, rename the keyring file if there is one, " +
-		"and restart the agent with that file as encrypt_key_file, and without encrypt_key" + restartsAnywhere +
-		"; an agent of HashiCorp Serf needs its keyring file, and other steps; " + seeRotation
+	compareKeys    = comparePrimary + "; find the key file that holds the cluster's newest key"
+	replaceKey     = "if both agents belong to the same cluster, then on each host with a different primary key, " +
+		"copy the cluster's key file, rename the keyring file if there is one, " +
+		"and restart the agent with that file as encrypt_key_file and without encrypt_key" + restartsAnywhere +
+		"; a HashiCorp Serf agent needs its keyring file, so its steps differ; " + seeRotation
 )
 
 // mismatch explains the reply of an agent that cannot exchange gossip with this one.
@@ -618,29 +618,29 @@ func (c *conclusion) mismatch(p *peer) finding {
 	f := finding{peer: p, id: "key"}
 	switch outcome := p.stream.best(); {
 	case outcome == diag.Encrypted && c.local.hasKey, outcome == diag.Unencrypted && !c.local.hasKey:
-		f.id, f.text = "peer", "an agent replies, but did not get the request as it was sent: possibly a proxy in between adds to it"
-		f.remedy = "use the address of the agent itself, or turn off the PROXY protocol (send-proxy) of the proxy"
+		f.id, f.text = "peer", "an agent replies, but did not receive the request as it was sent: a proxy in between may be adding data"
+		f.remedy = "use the agent's own address, or turn off the PROXY protocol (send-proxy) on the proxy"
 	case outcome == diag.LacksKey:
 		// Either side can be behind, and a command for all members could bring back a leaked key.
-		f.text, f.remote = "the primary key of this agent is not installed there: one side has missed a change of keys", true
+		f.text, f.remote = "this agent's primary key is not installed there: one side missed a key change", true
 		f.remedy = compareKeys + "; " + replaceKey
 	case outcome == diag.OtherKey:
-		f.code, f.text = "other-key", "another encryption key than that of this agent"
+		f.code, f.text = "other-key", "uses another encryption key, not this agent's"
 		f.remedy = compareKeys + "; " + replaceKey
 		if c.local.SendsLabel {
-			f.text, f.remedy = f.text+", or it has no cluster label", compareLabels+"; "+f.remedy
+			f.text, f.remedy = f.text+", or has no cluster label", compareLabels+"; "+f.remedy
 		}
 	case outcome == diag.Encrypted:
-		f.text = "an encryption key is required, and this agent has none"
-		f.remedy = "if this agent belongs to that cluster, copy the key file of the cluster to this host, set encrypt_key_file and restart the agent" + restartsHere
+		f.text = "requires an encryption key, but this agent does not have one"
+		f.remedy = "if this agent belongs to that cluster, copy the cluster's key file to this host, set encrypt_key_file and restart the agent" + restartsHere
 	case outcome == diag.Unencrypted:
-		f.text = "no encryption key there, but this agent has one"
+		f.text = "does not have an encryption key, but this agent does"
 		f.remedy = "if that agent belongs to this cluster, copy the key file to its host, set encrypt_key_file there and restart it" + restartsThere
 	case outcome == diag.OtherLabel:
-		f.id, f.text, f.remedy = "label", "rejects the cluster label of this agent", compareLabels
+		f.id, f.text, f.remedy = "label", "rejects this agent's cluster label", compareLabels
 	default:
 		reply := fmt.Sprint(p.stream.err[outcome])
-		f.id, f.text, f.remedy = "peer", "replies with an error: "+quote(reply), "read the log of that agent"
+		f.id, f.text, f.remedy = "peer", "replies with an error: "+quote(reply), "check that agent's log"
 		if strings.Contains(reply, "encryption version") {
 			f.id, f.remedy = "key", "if it is HashiCorp Serf, which has only one cipher, set encrypt_cipher to aes-gcm on this agent"+restartsHere
 		}
@@ -657,8 +657,8 @@ func (c *conclusion) foreignGossip() {
 	if !c.foreignKey.IsValid() || slices.ContainsFunc(c.allPeers(), isSource) || isLocalAndReported {
 		return
 	}
-	c.add(Warn, "key", fmt.Sprintf("find out what runs on %s; if it is an agent that should be a member, run serf doctor there", c.foreignKey),
-		"in the last minute, %s has sent messages that this agent cannot decrypt: it has another key or none, or is not an agent", c.foreignKey)
+	c.add(Warn, "key", fmt.Sprintf("find out what is running on %s; if it is an agent that should be a member, run serf doctor there", c.foreignKey),
+		"in the last minute, %s sent messages that this agent cannot decrypt: it has a different key or no key, or is not an agent", c.foreignKey)
 }
 
 // reversePathMin is the number of packets that stray traffic does not explain.
@@ -667,8 +667,8 @@ const reversePathMin = 10
 // reversePath reports packets that the kernel has dropped, if they can explain another finding.
 func (c *conclusion) reversePath() {
 	if c.local.filtered >= reversePathMin && slices.ContainsFunc(c.checks, func(check Check) bool { return check.Result == Fail }) {
-		c.add(Fail, "route", "ip route get ADDRESS must show the interface on which the packets of that member arrive; "+
-			"correct the routes; if they are intended, "+seeNetwork,
+		c.add(Fail, "route", "ip route get ADDRESS must show the interface on which that member's packets arrive; "+
+			"fix the routes; if they are intentional, "+seeNetwork,
 			"during the test, this host dropped %d packets because its route to their source uses another interface (rp_filter)", c.local.filtered)
 	}
 }

@@ -22,8 +22,8 @@ func (c *conclusion) joinAddresses() {
 		return
 	}
 	if len(c.seeds) == 0 && c.local.running && !c.local.doubtful && len(c.members)+len(c.untested) == 0 {
-		c.add(Warn, "seeds", "serf join ADDRESS, with the address of another agent, or set retry_join",
-			"this agent knows no other alive member, and has no address to join")
+		c.add(Warn, "seeds", "run serf join ADDRESS with another agent's address, or set retry_join",
+			"this agent does not know of any other alive members, and has no address to join")
 	}
 	usable, own := 0, 0
 	for _, s := range c.seeds {
@@ -48,11 +48,11 @@ func (c *conclusion) joinAddresses() {
 	}
 	switch {
 	case usable > 0 && !c.local.running:
-		c.ok("seeds", "%d of %d join addresses accept connections; whether agents listen there was not tested", usable, len(c.seeds)-own)
+		c.ok("seeds", "%d of %d join addresses accept connections; whether agents are listening there was not tested", usable, len(c.seeds)-own)
 	case usable > 0:
 		c.ok("seeds", "%d of %d join addresses respond", usable, len(c.seeds)-own)
 	case own > 0 && own == len(c.seeds) && !c.local.alone:
-		c.ok("seeds", "the join addresses are those of this agent; others have joined it")
+		c.ok("seeds", "all join addresses point to this agent; other members have joined it")
 	}
 }
 
@@ -72,7 +72,7 @@ func (c *conclusion) seedProblem(s seed, needed bool) Check {
 	case s.slow && c.local.quick:
 		return Check{ID: "seeds", Result: Skip, Text: s.text + " was not tested: its lookup takes too long for a quick run"}
 	case (s.slow && strings.HasPrefix(s.text, "file:")) || errors.Is(s.err, diskwait.ErrHung):
-		return Check{ID: "seeds", Result: Warn, Remedy: "check that the volume with that file responds",
+		return Check{ID: "seeds", Result: Warn, Remedy: "check that the volume holding that file is responding",
 			Text: fmt.Sprintf("%s was not tested: %v", s.text, diskwait.ErrHung)}
 	case s.slow:
 		return Check{ID: "seeds", Result: Warn, Remedy: "check that each name server in /etc/resolv.conf responds",
@@ -93,14 +93,14 @@ func (c *conclusion) seedProblem(s seed, needed bool) Check {
 }
 
 func lookUpProblem(s seed) Check {
-	check := Check{ID: "seeds", Result: Fail, Text: s.text + " has no addresses", Remedy: "correct the address, or the name in DNS or /etc/hosts"}
+	check := Check{ID: "seeds", Result: Fail, Text: s.text + " has no addresses", Remedy: "fix the address, or its entry in DNS or /etc/hosts"}
 	if s.err != nil {
 		check.Text = s.err.Error()
 	}
 	if e, ok := errors.AsType[*net.DNSError](s.err); ok && !e.IsNotFound {
-		check.Remedy = "check that each name server in /etc/resolv.conf responds; if they do, correct the address"
+		check.Remedy = "check that each name server in /etc/resolv.conf responds; if they do, fix the address"
 	} else if strings.HasPrefix(s.text, "file:") {
-		check.Remedy = "correct the address: the file must be readable by the agent, and have one address in each line"
+		check.Remedy = "fix the address: the file must be readable by the agent and contain one address per line"
 	} else if errors.Is(s.err, nss.ErrUncertain) {
 		check.Remedy += "; check that each name server in /etc/resolv.conf responds"
 	}
@@ -109,7 +109,7 @@ func lookUpProblem(s seed) Check {
 
 // isThisHost returns the finding for a join address that leads to this host.
 func (s seed) isThisHost() Check {
-	check := Check{ID: "seeds", Result: Fail, Text: fmt.Sprintf("the join address %s leads only to this host (%v)", s.text, s.addrs[0]),
+	check := Check{ID: "seeds", Result: Fail, Text: fmt.Sprintf("the join address %s points only to this host (%v)", s.text, s.addrs[0]),
 		Remedy: "add the address of another agent to retry_join"}
 	if s.isLoopbackName() {
 		check.Remedy = fmt.Sprintf("if /etc/hosts maps the name to %v, use the address of that host there; otherwise %s", s.addrs[0], check.Remedy)
@@ -131,7 +131,7 @@ func (c *conclusion) outsiders(s seed) Check {
 		return Check{}
 	}
 	return Check{ID: "seeds", Result: Warn,
-		Text:   fmt.Sprintf("%s: an agent responds at %v that does not know this one: possibly the cluster is split, or that is another one", s.text, outside[0].addr),
+		Text:   fmt.Sprintf("%s: the agent at %v responds but does not know this agent: the cluster may be split, or that may be a different cluster", s.text, outside[0].addr),
 		Remedy: fmt.Sprintf("if that agent belongs to this cluster: serf join '%v'; otherwise remove it from the join addresses", outside[0].addr)}
 }
 
@@ -147,10 +147,10 @@ func (c *conclusion) unusableSeed(s seed, p *peer) Check {
 	case p.stream.best() == diag.Refused && s.isLoopbackName():
 		return s.isThisHost()
 	case port != agent.DefaultPort && port == c.local.bind.Port() && !strings.HasSuffix(s.text, fmt.Sprint(":", port)):
-		f.remedy = fmt.Sprintf("a join address without a port means the port of this agent, %d: if the other one has the usual port, add :%d; %s",
+		f.remedy = fmt.Sprintf("a join address without a port uses this agent's port, %d: if the other agent uses the default port, add :%d; %s",
 			port, agent.DefaultPort, f.remedy)
 	case port != agent.DefaultPort:
-		f.remedy = fmt.Sprintf("check that %d is the gossip port of that agent, which is usually %d; %s", port, agent.DefaultPort, f.remedy)
+		f.remedy = fmt.Sprintf("check that %d is that agent's gossip port, which is usually %d; %s", port, agent.DefaultPort, f.remedy)
 	}
 	if f.id != "key" {
 		f.id = "seeds"

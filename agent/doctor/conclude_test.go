@@ -153,7 +153,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"members keep a former address", func(e *evidence, p *peer) {
 			claimed(conflict{current: true})(e, p)
 			e.conflicts[0].Name, e.local.ListedAddr = "n1", address(9)
-		}, "^fail conflict: members list this agent at its former address 10.0.0.9.* => correct -advertise"},
+		}, "^fail conflict: members list this agent at its former address 10.0.0.9.* => fix -advertise"},
 		{"former address", claimed(conflict{hasFailed: true}), ""},
 
 		{"killed", gone(diag.Refused), "^warn peer: n2 .*the agent has stopped.*serf force-leave n2$"},
@@ -161,54 +161,54 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 			e.local.named, e.members[0].failure, e.members[0].failedFor = "n2", agent.Failure{Cause: agent.CauseReported, Reporter: "n3"}, time.Minute
 		}), `^fail peer: n2 .*the agent has stopped.*; last failure of n2 1m0s ago \(reported by n3\)`},
 		{"frozen", gone(diag.Silent), "^fail peer: .*frozen.* or a hung program.* => .*ss -ltnp"},
-		{"one silent stream", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.stream.add(diag.Silent, nil) }), "no answer: possibly"},
-		{"unplugged", gone(diag.HostDown), "finds no host"},
-		{"no answer", gone(diag.NoAnswer, asked(0, 50)), "host is down .*or a firewall or router drops the packets; other members get no ack either => ping -c 3 10.0.0.2"},
+		{"one silent stream", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.stream.add(diag.Silent, nil) }), "no answer: its host may"},
+		{"unplugged", gone(diag.HostDown), "no host was found"},
+		{"no answer", gone(diag.NoAnswer, asked(0, 50)), "host may be down .*or a firewall or router may be dropping the packets; it does not respond to other members either => ping -c 3 10.0.0.2"},
 		{"shut down", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.failure.Cause = agent.CauseStopped }), "as after a shutdown"},
 		{"rejected", gone(diag.Rejected), "^fail peer: .*a firewall rejects"},
 		{"firewall answers only some", everywhere(func(e *evidence, p *peer) {
 			gone(map[bool]diag.Outcome{true: diag.Rejected, false: diag.NoAnswer}[p.name == "n3"])(e, p)
 		}), "^fail peer: 3 members .*a firewall rejects connections, for example to n3"},
 		{"NAT towards one member", func(e *evidence, p *peer) { noUDP(e, p); p.source, p.seenAs = complete, address(9).Addr() },
-			"^fail nat: n2 .*changes the address of this host to 10.0.0.9"},
+			"^fail nat: n2 .*rewrites this host's address to 10.0.0.9"},
 		{"no route", gone(diag.NoRoute), "no route"},
-		{"web server", gone(diag.OtherProtocol), "another program responds"},
-		{"proxy", gone(diag.Closed), "accepted and closed.* or a proxy"},
+		{"web server", gone(diag.OtherProtocol), "a program that does not speak the gossip protocol"},
+		{"proxy", gone(diag.Closed), "accepted and closed.* a proxy"},
 		{"no descriptors here", gone(diag.Local), "this host cannot open connections"},
-		{"resets, but others reach it", gone(diag.Refused, asked(1, 0)), "^fail peer: .*its agent runs.*refused, possibly by a firewall, or .*another host"},
-		{"silence, but others reach it", gone(diag.NoAnswer, asked(1, 0)), "its agent runs.*ip route get"},
+		{"resets, but others reach it", gone(diag.Refused, asked(1, 0)), "^fail peer: .*its agent is running.*refused, possibly by a firewall, or .*another host"},
+		{"silence, but others reach it", gone(diag.NoAnswer, asked(1, 0)), "its agent is running.*ip route get"},
 		{"overlapping bridge", gone(diag.HostDown, asked(1, 0), func(e *evidence, _ *peer) {
 			e.local.links[address(200).Addr()] = link{name: "docker0", network: netip.MustParsePrefix("10.0.0.200/16")}
-		}), `its agent runs.*finds no host.*in the network of docker0 \(10.0.0.0/16\) => check the route`},
+		}), `its agent is running.*host is unreachable.*in the network of docker0 \(10.0.0.0/16\) => check the route`},
 		{"no ports here", func(_ *evidence, p *peer) { p.stream = streams(diag.Local, 20) }, "^fail tcp: n2 .*this host cannot open connections"},
 		{"blackhole route", gone(diag.Local, asked(1, 0), func(_ *evidence, p *peer) { p.sendErr = syscall.EINVAL }),
-			"its agent runs.*no route.*ip route get"},
-		{"resets, but it sends", gone(diag.Refused, heard(address(2))), "its agent runs and its packets arrive"},
+			"its agent is running.*no route.*ip route get"},
+		{"resets, but it sends", gone(diag.Refused, heard(address(2))), "its agent is running and its packets arrive"},
 		{"sends from elsewhere", gone(diag.NoAnswer, heard(address(9))), "^fail nat: .*sends from 10.0.0.9"},
 		{"other cluster", gone(diag.Closed, func(_ *evidence, p *peer) {
 			p.anyone, p.view = streams(diag.Replied, 1), view{"x\n": {p.addr, true}}
 		}), `leads to "x\\n", which does not know this agent`},
 		{"address of this agent", gone(diag.Closed, func(_ *evidence, p *peer) { p.addr = address(1) }), "leads to n1"},
-		{"all silent", everywhere(gone(diag.NoAnswer)), "^fail peer: 3 members .* => all paths are affected, so begin with this host.*" +
+		{"all silent", everywhere(gone(diag.NoAnswer)), "^fail peer: 3 members .* => all paths are affected, so start with this host.*" +
 			"on n2, .*: ip neigh show 10.0.0.1; .* other than 02:00:00:00:00:01 "},
-		{"replies go elsewhere", gone(diag.NoAnswer, asked(1, 0)), "ip neigh show 10.0.0.1;.* another host has the address of this agent$"},
+		{"replies go elsewhere", gone(diag.NoAnswer, asked(1, 0)), "ip neigh show 10.0.0.1;.* another host is using this agent's address$"},
 		{"silence, but it sends", gone(diag.NoAnswer, heard(address(2))), " => open .* with: ip neigh show 10.0.0.2$"},
-		{"silence in a tunnel", gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.link.hardware = "" }), "drops the packets => ping .* route to it; if the member is gone"},
+		{"silence in a tunnel", gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.link.hardware = "" }), "may be dropping the packets => ping .* route to it; if the member is gone"},
 
 		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => compare .* rename the keyring file"},
-		{"other key everywhere", everywhere(gone(diag.OtherKey)), "^fail key: 3 members .*begin with this host"},
-		{"missed install", gone(diag.LacksKey), "one side has missed a change of keys => compare primary_keys .*the newest key"},
+		{"other key everywhere", everywhere(gone(diag.OtherKey)), "^fail key: 3 members .*start with this host"},
+		{"missed install", gone(diag.LacksKey), "one side missed a key change => compare primary_keys .*the cluster's newest key"},
 		{"packets with another label", everywhere(func(e *evidence, p *peer) {
 			noUDP(e, p)
 			p.labelDropped, p.callback = true, streams(diag.Closed, 3)
 		}), "^fail label: 3 members .*drops packets from there because of their cluster label"},
 		{"label has been corrected", func(_ *evidence, p *peer) { p.labelDropped = true }, ""},
-		{"label of both kinds of traffic", gone(diag.OtherLabel, func(_ *evidence, p *peer) { p.labelDropped = true }), "rejects the cluster label"},
+		{"label of both kinds of traffic", gone(diag.OtherLabel, func(_ *evidence, p *peer) { p.labelDropped = true }), "rejects this agent's cluster label"},
 		{"no label there", gone(diag.Closed, heard(address(2)), func(e *evidence, _ *peer) { e.local.SendsLabel = true }),
-			"^fail peer: n2 .*possibly it lacks the cluster label.* => compare cluster_label"},
+			"^fail peer: n2 .*it may be missing the cluster label.* => compare cluster_label"},
 		{"other label", gone(diag.OtherLabel), "^fail label: "},
 		{"foreign gossip", func(e *evidence, _ *peer) { e.foreignKey = address(9).Addr() },
-			"10.0.0.9 .* => find out what runs on [^ ]+ if .* run serf doctor there$"},
+			"10.0.0.9 .* => find out what is running on [^ ]+ if .* run serf doctor there$"},
 		{"repaired key", func(e *evidence, p *peer) { e.foreignKey = p.addr.Addr() }, ""},
 		{"key on some members", func(e *evidence, _ *peer) {
 			e.keyrings = map[string]eventbus.KeyResponse{"n1": {Keys: []string{"A", "B"}}, "n2": {Keys: []string{"A"}}}
@@ -218,7 +218,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		}, ""},
 
 		{"no UDP", noUDP, "^fail udp: n2 .*between 10.0.0.1 and 10.0.0.2"},
-		{"no UDP to all", everywhere(noUDP), "^fail udp: 3 members .*begin with this host"},
+		{"no UDP to all", everywhere(noUDP), "^fail udp: 3 members .*start with this host"},
 		{"UDP is not sent", func(e *evidence, p *peer) { noUDP(e, p); p.sendErr = syscall.EPERM }, "allow outgoing packets"},
 		{"started at the end", func(e *evidence, p *peer) { noUDP(e, p); p.pingsSinceReply = 2 }, ""},
 		{"no TCP", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 20) }, "^fail tcp: .*drops.* => open 7946/TCP "},
@@ -226,23 +226,23 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"streams are closed", func(_ *evidence, p *peer) { p.stream = streams(diag.Closed, 3) }, "^fail tcp: .*out of connections.* or they lead"},
 		{"replies only", everywhere(func(_ *evidence, p *peer) { p.callback = streams(diag.NoAnswer, 20) }), "^fail inbound: 3 members"},
 		{"UDP replies only there", func(_ *evidence, p *peer) { p.newFlow = tally{sent: 24} },
-			"^warn udp: n2 .*only as replies.* or .* => open 7946/UDP on 10.0.0.2 "},
+			"^warn udp: n2 .*only UDP replies.* or .* => open 7946/UDP on 10.0.0.2 "},
 		{"UDP replies only here", everywhere(func(_ *evidence, p *peer) { p.newFlowBack = tally{sent: 24} }),
-			"^warn inbound: 3 members .*only as replies.* or .* => open 7946/UDP on 10.0.0.1 "},
+			"^warn inbound: 3 members .*only UDP replies.* or .* => open 7946/UDP on 10.0.0.1 "},
 		{"few new flows", func(_ *evidence, p *peer) { p.newFlow, p.newFlowBack = tally{sent: 2}, tally{sent: 2} }, ""},
 		{"small MTU", func(_ *evidence, p *peer) { p.long = map[int]tally{1400: none, 1372: none, 1232: once, 500: once} },
 			"-packet-size-limit=1232 "},
 		{"tiny MTU", func(_ *evidence, p *peer) { p.long = map[int]tally{1400: none, 500: once} }, "ping -M do -s 1400 10.0.0.2"},
 		{"small MTU back", func(_ *evidence, p *peer) { p.back = map[int]tally{1400: none, 1332: once} }, "do not reach this agent.*=1332 "},
 		{"no relay", func(_ *evidence, p *peer) { p.back = map[int]tally{1400: none, 500: none} }, ""},
-		{"long segments", func(_ *evidence, p *peer) { p.longStream = streams(diag.Silent, 20) }, "^fail mtu: .*long TCP segments.* => compare the MTU"},
+		{"long segments", func(_ *evidence, p *peer) { p.longStream = streams(diag.Silent, 20) }, "^fail mtu: .*large TCP segments.* => compare the MTU"},
 
 		{"loss", func(_ *evidence, p *peer) { p.small.acked = 90 }, "^warn loss: .*n2 25 % => run serf doctor on n2"},
-		{"loss to all", everywhere(func(_ *evidence, p *peer) { p.small.acked = 90 }), "begin with this host"},
+		{"loss to all", everywhere(func(_ *evidence, p *peer) { p.small.acked = 90 }), "start with this host"},
 		{"heavy loss explains the rest", func(_ *evidence, p *peer) {
 			p.small.acked, p.long, p.stream = 6, map[int]tally{1400: none}, streams(diag.NoAnswer, 20)
 		}, "^warn loss: "},
-		{"fails during the run", func(_ *evidence, p *peer) { p.small.acked, p.silentTail = 20, 100 }, "acks ended during the test"},
+		{"fails during the run", func(_ *evidence, p *peer) { p.small.acked, p.silentTail = 20, 100 }, "stopped sending acks during the test"},
 		{"far away", func(_ *evidence, p *peer) { p.rtts = slices.Repeat([]time.Duration{700 * time.Millisecond}, 30) }, "^warn delay: n2 .*700ms.*-profile=wan"},
 		{"too far for probes", distant(1200*time.Millisecond, func(*evidence, *peer) {}), "^fail delay: n2 .*1.2s.*-profile=wan"},
 		{"late in spite of a stall", distant(1200*time.Millisecond, func(e *evidence, _ *peer) { e.local.stalled = time.Second }),
@@ -250,10 +250,10 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"late because of a stall", distant(1200*time.Millisecond, func(e *evidence, p *peer) {
 			e.local.stalled, p.rtts[0] = time.Second, time.Millisecond
 		}), ""},
-		{"queue fills", distant(3*time.Second, func(_ *evidence, p *peer) { p.rtts[0] = time.Millisecond }), "^fail delay: n2 .*is congested"},
+		{"queue fills", distant(3*time.Second, func(_ *evidence, p *peer) { p.rtts[0] = time.Millisecond }), "^fail delay: n2 .*may be congested"},
 		{"stalls", func(_ *evidence, p *peer) {
 			p.rtts = append(p.rtts[:10], slices.Repeat([]time.Duration{time.Second}, 20)...)
-		}, "^warn delay: .*that agent stalls, or"},
+		}, "^warn delay: .*that agent may be stalling, or"},
 		{"silence while this agent is starved", everywhere(gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.stalled = 8 * time.Second })),
 			"^warn delay: this agent did not run for 8s"},
 		{"this agent stalls", func(e *evidence, _ *peer) { e.local.stalled, e.local.stalls = time.Second, 3 }, "this agent did not run"},
@@ -261,13 +261,13 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"few nacks", asked(0, 12), ""},
 
 		{"not listed", func(_ *evidence, p *peer) { p.view = view{} }, "^fail views: .*does not list this agent"},
-		{"listed elsewhere", func(_ *evidence, p *peer) { p.view = view{"n1": {address(9), true}} }, "lists the name of this agent at 10.0.0.9"},
+		{"listed elsewhere", func(_ *evidence, p *peer) { p.view = view{"n1": {address(9), true}} }, "lists this agent's name at 10.0.0.9"},
 		{"returning", func(_ *evidence, p *peer) { p.status = eventbus.StatusFailed }, "^warn views: .* => if .*: serf join 10.0.0.2:7946$"},
 		{"other pause", func(_ *evidence, p *peer) { p.settings.ToleratedPause = time.Minute }, "tolerated_pause 1m0s"},
 		{"other probes", func(_ *evidence, p *peer) { p.settings.SuspicionMult = 9 }, "probe_timeout 500ms, suspicion_mult 9"},
 		{"other timing", func(_ *evidence, p *peer) { p.settings.RestartGrace = 0 }, "n2 .*: profile lan, restart_grace 0s, but this agent has"},
-		{"other clock", func(_ *evidence, p *peer) { p.clockOffset = -time.Hour }, "^warn clock: n2: .*1h0m0s; .*can run old events"},
-		{"unknown name", func(e *evidence, _ *peer) { e.local.named = "n9" }, "^fail peer: .*no member with the name n9"},
+		{"other clock", func(_ *evidence, p *peer) { p.clockOffset = -time.Hour }, "^warn clock: n2: .*1h0m0s; .*can replay old events"},
+		{"unknown name", func(e *evidence, _ *peer) { e.local.named = "n9" }, "^fail peer: .*does not know of a member named n9"},
 
 		{"container", unreached("10.0.0.1:7946", eth0, "10.9.9.9"), "^fail nat: .*-advertise=10.9.9.9:7946"},
 		{"wrong interface", unreached("172.18.0.2:7946", link{name: "eth1", up: true}, "10.0.0.1"), "^fail address: .*-bind=10.0.0.1:7946"},
@@ -277,15 +277,15 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"bridge to containers", func(e *evidence, _ *peer) { e.local.link.name = "docker0" }, ""},
 
 		{"proxy protocol", func(e *evidence, p *peer) { e.local.hasKey = true; withSeed(diag.Encrypted, nil)(e, p) },
-			"^warn seeds: .*did not get the request as it was sent.*send-proxy"},
-		{"no key here", withSeed(diag.Encrypted, nil), "^warn key: .*this agent has none"},
+			"^warn seeds: .*did not receive the request as it was sent.*send-proxy"},
+		{"no key here", withSeed(diag.Encrypted, nil), "^warn key: .*this agent does not have one"},
 		{"seed without a port", func(e *evidence, p *peer) {
 			withSeed(diag.Refused, nil)(e, p)
 			e.local.bind = netip.MustParseAddrPort("0.0.0.0:7947")
 			e.seeds[0].text, e.seeds[0].peers[0].addr = "10.0.0.9", netip.MustParseAddrPort("10.0.0.9:7947")
-		}, `^warn seeds: 10.0.0.9 \(10.0.0.9:7947\): .* => a join address without a port means the port of this agent, 7947`},
+		}, `^warn seeds: 10.0.0.9 \(10.0.0.9:7947\): .* => a join address without a port uses this agent's port, 7947`},
 		{"no IPv6 here", gone(diag.NoRoute, func(_ *evidence, p *peer) { p.addr = netip.MustParseAddrPort("[fd00::2]:7946") }),
-			"^fail address: n2 .*is IPv6, that of this agent is IPv4, and this agent cannot send"},
+			"^fail address: n2 .*is IPv6 but this agent's is IPv4, and this agent cannot send"},
 		{"no IPv4 there", func(e *evidence, p *peer) {
 			noUDP(e, p)
 			p.addr, p.source, p.callback = netip.MustParseAddrPort("[fd00::2]:7946"), complete, streams(diag.NoRoute, 20)
@@ -297,35 +297,35 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"one restart", failedBefore(1, agent.CauseStopped), ""},
 		{"two rolling restarts", everywhere(failedBefore(2, agent.CauseStopped)), ""},
 		{"crash loop", failedBefore(5, agent.CauseStopped),
-			`^fail failures: n2 .*failed 5 times in the last hour, last 11s ago \(agent stopped\) => .*why the agent exits`},
+			`^fail failures: n2 .*failed 5 times in the last hour, most recently 11s ago \(agent stopped\) => .*why the agent on .* keeps exiting`},
 		{"crash loop whose last failure was reported", func(e *evidence, p *peer) { failedBefore(3, agent.CauseReported)(e, p); p.stoppedBefore = true },
-			"^fail failures: n2 .*failed 3 times.* => .*why the agent exits"},
+			"^fail failures: n2 .*failed 3 times.* => .*why the agent on .* keeps exiting"},
 		{"crash loop that has ended", func(e *evidence, p *peer) { failedBefore(5, agent.CauseStopped)(e, p); p.failedFor = crashLoopPause },
 			"^warn failures: n2 .*failed 5 times"},
 		{"this agent is in a crash loop", func(_ *evidence, p *peer) { p.failuresSeen = 5 }, "^fail failures: this agent has failed 5 times"},
-		{"this agent was repaired", func(_ *evidence, p *peer) { p.failuresSeen = 5 }, "=> if the cause has been repaired"},
-		{"member was repaired", failedBefore(3, agent.CauseNoResponse), "=> .*if the cause has been repaired"},
+		{"this agent was repaired", func(_ *evidence, p *peer) { p.failuresSeen = 5 }, "=> if the cause is already fixed"},
+		{"member was repaired", failedBefore(3, agent.CauseNoResponse), "=> .*if the cause is already fixed"},
 		{"member only in the snapshot", func(e *evidence, _ *peer) { e.local.Lost = []string{"n9"} },
 			"^warn peer: n9: .*snapshot.* => .*gone for good: serf force-leave n9$"},
 		{"named member only in the snapshot", func(e *evidence, _ *peer) { e.local.Lost, e.local.named = []string{"n8", "n9"}, "n9" },
 			"^fail peer: 2 members .*snapshot.* => .*gone for good: serf force-leave NAME$"},
 		{"snapshot of a doubtful agent", func(e *evidence, _ *peer) { e.local.Lost, e.local.doubtful = []string{"n9"}, true }, ""},
-		{"member with another key", gone(diag.OtherKey), "=> .*serf keys -list -format.*HashiCorp Serf needs its keyring file"},
+		{"member with another key", gone(diag.OtherKey), "=> .*serf keys -list -format.*HashiCorp Serf agent needs its keyring file"},
 		{"one reboot", failedBefore(1, agent.CauseNoResponse), ""},
 		{"flapping link", failedBefore(3, agent.CauseNoResponse), "^warn failures: n2 .*3 times.*no response.* => run serf doctor on n2"},
-		{"healed partition", everywhere(failedBefore(1, agent.CauseNoResponse)), "^warn failures: 3 members .*within 1s of each other.*begin with this host"},
+		{"healed partition", everywhere(failedBefore(1, agent.CauseNoResponse)), "^warn failures: 3 members .*within 1s of each other.*start with this host"},
 		{"this agent flaps", func(e *evidence, p *peer) { e.local.Uptime, p.failuresSeen = time.Hour, 5 },
 			"^warn failures: this agent has failed 5 times .*seen by n2"},
 
-		{"seed of another cluster", withSeed(diag.Replied, view{}), "^warn seeds: .*possibly the cluster is split"},
+		{"seed of another cluster", withSeed(diag.Replied, view{}), "^warn seeds: .*the cluster may be split"},
 		{"load balancer", withSeed(diag.Replied, view{"n1": {address(1), true}}), ""},
-		{"seed with another label", withSeed(diag.OtherLabel, nil), "^warn seeds: .*rejects the cluster label"},
-		{"private seed that closes", withSeed(diag.Closed, nil), "or the cluster labels differ =>"},
+		{"seed with another label", withSeed(diag.OtherLabel, nil), "^warn seeds: .*rejects this agent's cluster label"},
+		{"private seed that closes", withSeed(diag.Closed, nil), "or the cluster labels may differ =>"},
 		{"public seed that closes", func(e *evidence, p *peer) {
 			withSeed(diag.Closed, nil)(e, p)
 			e.seeds[0].peers[0].addr = netip.MustParseAddrPort("203.0.113.9:7946")
-		}, "no encryption key and therefore ignores public addresses => .*read the log of that agent$"},
-		{"silent seed", withSeed(diag.NoAnswer, nil), "host is down .*or a firewall.*ping -c 3"},
+		}, "no encryption key and therefore ignore public addresses => .*check that agent's log$"},
+		{"silent seed", withSeed(diag.NoAnswer, nil), "host may be down .*or a firewall.*ping -c 3"},
 	} {
 		e := healthyEvidence()
 		c.change(e, e.members[0])
@@ -513,10 +513,10 @@ func TestOnlyWhatWasTestedIsOK(t *testing.T) {
 
 func TestSkippedInboundTestNamesItsCause(t *testing.T) {
 	const (
-		version = "that needs a connection from a member that does not run HashiCorp Serf"
+		version = "the test needs a connection from a member that is not running HashiCorp Serf"
 		all     = "3 members (n2, n3, n4): "
-		late    = all + "no result in time, which load, packet loss or delay can explain"
-		needTCP = all + "that needs a TCP connection to this agent first"
+		late    = all + "no result in time, possibly because of load, packet loss or latency"
+		needTCP = all + "the test needs a TCP connection to this agent first"
 	)
 	calledBack := func(o outcomes) change {
 		return everywhere(func(_ *evidence, p *peer) { p.callback, p.newFlowBack = o, tally{} })
@@ -529,20 +529,20 @@ func TestSkippedInboundTestNamesItsCause(t *testing.T) {
 		{"HashiCorp Serf", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback, p.newFlowBack = nil, outcomes{}, tally{} }), version, version},
 		{"no report in time", everywhere(func(_ *evidence, p *peer) {
 			p.stream, p.settings, p.callback, p.newFlowBack = streams(diag.Silent, 2), nil, outcomes{}, tally{}
-		}), all + "that needs a reply over TCP first", needTCP},
+		}), all + "the test needs a reply over TCP first", needTCP},
 		{"no callback in time", calledBack(outcomes{}), late, needTCP},
 		{"few callbacks", calledBack(streams(diag.Silent, 2)), late, needTCP},
 		{"blocked callbacks", calledBack(streams(diag.NoAnswer, 20)), "", needTCP},
 		{"failed callbacks", calledBack(streams(diag.Local, 20)), all + "an error on that host prevented the connection", needTCP},
-		{"one refusal", calledBack(streams(diag.Refused, 1)), all + "the connection failed, but too few attempts show why", needTCP},
+		{"one refusal", calledBack(streams(diag.Refused, 1)), all + "the connection failed, but there were too few attempts to tell why", needTCP},
 		{"no packet in time", calledBack(streams(diag.Replied, 1)), "", late},
-		{"no acks", everywhere(noUDP), "", all + "that needs an ack over UDP first"},
+		{"no acks", everywhere(noUDP), "", all + "the test needs an ack over UDP first"},
 		{"brief tests", everywhere(func(_ *evidence, p *peer) { p.wasBrief, p.callback, p.newFlowBack = true, outcomes{}, tally{} }),
 			all + onlyBrief, all + onlyBrief},
 		{"packet not sent", everywhere(func(_ *evidence, p *peer) { p.newFlowBack, p.sendsNoNewFlow = tally{}, true }),
 			"", all + "the agent there did not send the packet"},
 		{"not listed", everywhere(func(_ *evidence, p *peer) { p.view, p.callback, p.newFlowBack = view{}, outcomes{}, tally{} }),
-			all + "the member list there lacks this agent at its address", needTCP},
+			all + "this agent is not listed there at its current address", needTCP},
 		{"mixed", func(e *evidence, n2 *peer) {
 			calledBack(outcomes{})(e, n2)
 			n2.settings = nil
@@ -553,7 +553,7 @@ func TestSkippedInboundTestNamesItsCause(t *testing.T) {
 		c.change(e, e.members[0])
 		got := make(map[string]string)
 		for _, check := range conclude(e) {
-			if text, ok := strings.CutPrefix(check.Text, "not tested whether members reach this agent over "); ok {
+			if text, ok := strings.CutPrefix(check.Text, "not tested whether members can reach this agent over "); ok {
 				protocol, cause, _ := strings.Cut(text, " from a new port: ")
 				got[protocol] = cause
 			}
@@ -568,7 +568,7 @@ func TestUncertainLookupGetsBothRemedies(t *testing.T) {
 	for cause, want := range map[error]bool{nil: false, nss.ErrUncertain: true} {
 		err := &net.DNSError{Err: "no such host", Name: "seeds", IsNotFound: true, UnwrapErr: cause}
 		remedy := lookUpProblem(seed{text: "dns+seeds", err: err}).Remedy
-		if !strings.HasPrefix(remedy, "correct the address, or the name in DNS or /etc/hosts") || strings.Contains(remedy, "name server") != want {
+		if !strings.HasPrefix(remedy, "fix the address, or its entry in DNS or /etc/hosts") || strings.Contains(remedy, "name server") != want {
 			t.Errorf("%v: got %q, want it to name the name server: %v", cause, remedy, want)
 		}
 	}
@@ -635,7 +635,7 @@ func TestSharedAddressLeadsToHairpinNAT(t *testing.T) {
 		e.members[0].addr = netip.AddrPortFrom(address(1).Addr(), 7947)
 		problem(e, e.members[0])
 		got := strings.Join(lines(conclude(e), Warn, Fail), "\n")
-		if !strings.Contains(got, "NAT without hairpin, since both advertise 10.0.0.1") || strings.Contains(got, "between 10.0.0.1") {
+		if !strings.Contains(got, "NAT without hairpinning, since both advertise 10.0.0.1") || strings.Contains(got, "between 10.0.0.1") {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}

@@ -237,10 +237,10 @@ func TestFullTablesOfTheSystemAreReported(t *testing.T) {
 		}, ""},
 		{"connections", map[string]string{
 			"sys/net/netfilter/nf_conntrack_max": "100\n", "sys/net/netfilter/nf_conntrack_count": "81\n",
-		}, "conntrack: the limit is the sysctl net.netfilter.nf_conntrack_max; " + seeResources},
+		}, "conntrack: the limit is set by the sysctl net.netfilter.nf_conntrack_max; " + seeResources},
 		{"neighbours", map[string]string{
 			"sys/net/ipv4/neigh/default/gc_thresh3": "10\n", "net/arp": arp + strings.Repeat("x\n", 9),
-		}, "neighbours: the limit is the sysctl net.ipv4.neigh.default.gc_thresh3; " + seeResources},
+		}, "neighbours: the limit is set by the sysctl net.ipv4.neigh.default.gc_thresh3; " + seeResources},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			old := procDir

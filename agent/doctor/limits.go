@@ -44,10 +44,10 @@ func (r *run) checkBuffer() {
 	}
 	m, err := r.Agent.Metrics(r.ctx)
 	if err != nil {
-		r.skip("buffer", "the agent does not respond: %v", err)
+		r.skip("buffer", "the agent is not responding: %v", err)
 		return
 	}
-	const remedy = floodRemedy + "; a restart of the agent resets the count" + restartsHere
+	const remedy = floodRemedy + "; restarting the agent resets the count" + restartsHere
 	switch buffer, dropped := m.Transport.ReceiveBufferBytes, m.Transport.PacketsDropped; {
 	case dropped == 0:
 		r.ok("buffer", "no packets were dropped")
@@ -99,11 +99,11 @@ func (r *run) checkMTU() {
 		headers = 48
 	}
 	if l.mtu >= limit+headers {
-		r.ok("interface-mtu", "the longest packets fit into the MTU of %s, %d", l.name, l.mtu)
+		r.ok("interface-mtu", "the largest packets fit within the MTU of %s (%d)", l.name, l.mtu)
 		return
 	}
 	remedy := fmt.Sprintf("if serf doctor without -quick reports mtu, set -packet-size-limit=%d on all agents", max(l.mtu-headers, packetLimitMin))
-	r.add(Warn, "interface-mtu", remedy, "the MTU of %s is %d: packets of up to %d bytes are split, and many firewalls drop the parts", l.name,
+	r.add(Warn, "interface-mtu", remedy, "the MTU of %s is %d: packets of up to %d bytes are fragmented, and many firewalls drop fragments", l.name,
 		l.mtu, limit+headers)
 }
 
@@ -115,7 +115,7 @@ func (r *run) checkTables() {
 		case !ok:
 			// The limit is not known, so there is nothing to compare.
 		case n*100 > limit*fullPercent:
-			r.add(Fail, id, "the limit is the sysctl "+setting+"; "+seeResources, "the %s has %d of at most %d entries", table, n, limit)
+			r.add(Fail, id, "the limit is set by the sysctl "+setting+"; "+seeResources, "the %s has %d of at most %d entries", table, n, limit)
 		default:
 			r.ok(id, "the %s has %d of at most %d entries", table, n, limit)
 		}
@@ -124,7 +124,7 @@ func (r *run) checkTables() {
 		check("neighbours", "ARP table", "net.ipv4.neigh.default.gc_thresh3", uint64(max(bytes.Count(table, []byte("\n"))-1, 0)))
 	}
 	if n, ok := readNumber("/sys/net/netfilter/nf_conntrack_count"); ok {
-		check("conntrack", "table of tracked connections", "net.netfilter.nf_conntrack_max", n)
+		check("conntrack", "connection tracking table", "net.netfilter.nf_conntrack_max", n)
 	}
 }
 
@@ -156,9 +156,9 @@ func (r *run) checkCPU() {
 	switch periods, throttled := stat["nr_periods"], stat["nr_throttled"]; {
 	case periods < periodsMin: // there is no limit
 	case throttled*100 > periods*throttledPercentMax:
-		r.add(Warn, "cpu", seeResources, "the CPU limit has stopped this agent in %d of %d periods, so that it acks pings too late", throttled, periods)
+		r.add(Warn, "cpu", seeResources, "the CPU limit throttled this agent in %d of %d periods, so it acks pings too late", throttled, periods)
 	default:
-		r.ok("cpu", "the CPU limit rarely stops this agent")
+		r.ok("cpu", "the CPU limit rarely throttles this agent")
 	}
 }
 
@@ -192,7 +192,7 @@ func (r *run) checkClock() {
 		r.skip("clock", "this system does not report whether its clock is synchronised")
 	case !synchronised:
 		r.add(Warn, "clock", seeClock,
-			"the clock of this host is not synchronised: old events can run after a start, certificates may be rejected, and log times may be wrong")
+			"this host's clock is not synchronised: old events may be replayed when the agent starts, certificates may be rejected, and log times may be wrong")
 	default:
 		r.ok("clock", "synchronised")
 	}
@@ -234,11 +234,11 @@ func diskProblem(f File, d disk) Check {
 	dir, name := journal.ShellWord(filepath.Dir(f.Path)), fmt.Sprintf("%s (%s)", f.Path, f.Key)
 	switch {
 	case d.freeBytes < freeBytesMin:
-		return Check{Result: Fail, Text: fmt.Sprintf("the disk of %s has only %d KiB free", name, d.freeBytes>>10),
+		return Check{Result: Fail, Text: fmt.Sprintf("the disk holding %s has only %d KiB free", name, d.freeBytes>>10),
 			Remedy: "free some space: df " + dir}
 	case d.noInodes:
-		return Check{Result: Fail, Text: fmt.Sprintf("the disk of %s has no free inodes, so that the file cannot be replaced", name),
-			Remedy: "find the files that use them up: df -i " + dir}
+		return Check{Result: Fail, Text: fmt.Sprintf("the disk holding %s has no free inodes, so the file cannot be replaced", name),
+			Remedy: "find the files that are using them up: df -i " + dir}
 	}
 	return Check{}
 }
@@ -250,15 +250,15 @@ func (r *run) snapshotProblem(path string) Check {
 	facts := r.access.Facts()
 	if facts.SnapshotErr != nil {
 		return Check{Result: Fail, Text: fmt.Sprintf("the snapshot cannot be written: %v", facts.SnapshotErr),
-			Remedy: "correct that error: the user of the agent must be able to write the file and its directory"}
+			Remedy: "fix that error: the agent's user must be able to write to the file and its directory"}
 	}
 	if target, err := file.Target(path); err == nil {
 		if writer := otherWriter(target); writer.pid != "" {
-			return Check{Result: Fail, Text: fmt.Sprintf("%v also writes the snapshot %s", writer, path), Remedy: own}
+			return Check{Result: Fail, Text: fmt.Sprintf("%v is also writing to the snapshot %s", writer, path), Remedy: own}
 		}
 	}
 	if r.isRecent(facts.SnapshotReplacedAt, recentlyMax) {
-		return Check{Result: Warn, Text: fmt.Sprintf("another process has changed or removed the snapshot %s in the last minute", path),
+		return Check{Result: Warn, Text: fmt.Sprintf("another process changed or removed the snapshot %s in the last minute", path),
 			Remedy: "if that is an agent, " + own}
 	}
 	return Check{}

@@ -6,7 +6,7 @@ import (
 )
 
 func TestRisksAreShownOnlyWithARestart(t *testing.T) {
-	const first = `a restart of this agent may do harm: first follow the findings "restart"; `
+	const first = `restarting this agent may be unsafe: deal with the "restart" findings first; `
 	marked := Check{Text: "few files", Remedy: "raise the limit" + restartsHere}
 	plain, guarded := Check{Text: marked.Text, Remedy: "raise the limit"}, Check{Text: marked.Text, Remedy: first + "raise the limit"}
 	risk, shown := Check{ID: riskID, Text: "a drain ends"}, Check{ID: "restart", Text: "a drain ends"}

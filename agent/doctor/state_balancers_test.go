@@ -21,11 +21,11 @@ func TestDepartedBalancerIsNamedUntilItIsPruned(t *testing.T) {
 		cut.Store(there)
 		<-time.After(time.Minute)
 		const prune = " => .*gone for good: serf force-leave -prune n2"
-		wantFindings(t, a, quick, "render", "warn render: releases of http fail, because the load balancer n2 has failed, .*"+prune)
+		wantFindings(t, a, quick, "render", "warn render: releases of http fail, because the load balancer n2 has failed and .*"+prune)
 		wantFindings(t, a, Options{}, "peer", "(?s).*warn peer: n2 .*"+prune)
 
 		testutil.Require(t, a.ForceLeave(t.Context(), "n2", false))
-		wantFindings(t, a, quick, "render", "warn render: .* n2 has left, .*"+prune)
+		wantFindings(t, a, quick, "render", "warn render: .* n2 has left and .*"+prune)
 		announce(t, "down_http=80", server)
 		wantFindings(t, a, quick, "render", "warn render: releases of http fail, once a server is up, because .*"+prune)
 		announce(t, "role=web", server)

@@ -50,7 +50,7 @@ func (r *run) checkUnfinished(alive []*agent.Member) {
 			isOverdue := r.started.Sub(since) > unfinishedMax && (!since.IsZero() || !s.InDeploy)
 			if s.Version == servicetag.Unfinished && isOverdue && s.State != servicetag.Drained && m.Name != r.Agent.Name() {
 				r.report(Check{ID: "release", Result: Warn, Member: m.Name, Address: m.Addr.String(),
-					Text:   fmt.Sprintf("%s: the last install of %s has not succeeded: it has failed, or is still in a long -healthy-for", quote(m.Name), quote(s.Name)),
+					Text:   fmt.Sprintf("%s: the last install of %s has not succeeded: it either failed or is still waiting out a long -healthy-for", quote(m.Name), quote(s.Name)),
 					Remedy: fmt.Sprintf("run serf doctor on %s; see the manual: reference/release.md#a-server-is-behind", inRemedy(m))})
 			}
 		}
@@ -89,7 +89,7 @@ func (r *run) checkNamedServices(m *agent.Member) {
 				cause = "a release"
 			}
 			since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).DeployKey())
-			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained by %s%s", member, quote(s.Name), cause, r.ago(", begun ", since)), m)
+			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained by %s%s", member, quote(s.Name), cause, r.ago(", started ", since)), m)
 		}
 	}
 	for _, s := range services {
@@ -112,7 +112,7 @@ func (r *run) checkOutages(m *agent.Member) {
 	outages := r.access.Outages(m.Name)
 	for _, service := range slices.Sorted(maps.Keys(outages)) {
 		if n := outages[service]; n >= outagesMin {
-			r.reportFor(Warn, fmt.Sprintf("the log of %s has the reasons, in the lines about its check", inRemedy(m)),
+			r.reportFor(Warn, fmt.Sprintf("for the reasons, see the lines about this check in the log on %s", inRemedy(m)),
 				fmt.Sprintf("%s: %s has gone down %d times in the last %v", quote(m.Name), quote(service), n, diag.OutagesAge), m)
 		}
 	}
@@ -140,7 +140,7 @@ func (r *run) checkRunDrains(alive []*agent.Member) {
 	}
 	for _, handler := range slices.Sorted(maps.Keys(byHandler)) {
 		members := byHandler[handler]
-		r.reportFor(Warn, fmt.Sprintf("check on %s whether the script hangs; see the manual: run.md#following-and-stopping-scripts", inRemedy(members[0])),
+		r.reportFor(Warn, fmt.Sprintf("check whether the script is hung on %s; see the manual: run.md#following-and-stopping-scripts", inRemedy(members[0])),
 			fmt.Sprintf("%s: a run of %s has kept the services drained for more than %v", memberNames(members), quote(handler), runDrainMax), members...)
 	}
 }
@@ -163,7 +163,7 @@ func (r *run) checkInstalls(alive []*agent.Member) {
 	}
 	for _, service := range slices.Sorted(maps.Keys(byService)) {
 		members := byService[service]
-		r.reportFor(Warn, fmt.Sprintf("check on %s whether the script hangs; see the manual: reference/release.md#what-happens-if", inRemedy(members[0])),
+		r.reportFor(Warn, fmt.Sprintf("check whether the script is hung on %s; see the manual: reference/release.md#what-happens-if", inRemedy(members[0])),
 			fmt.Sprintf("%s: a release has kept %s drained for more than %v", memberNames(members), quote(service), runDrainMax), members...)
 	}
 }
@@ -185,7 +185,7 @@ func (r *run) checkMaintenance(alive, affected []*agent.Member) {
 			return state == servicetag.Up || state == servicetag.Deploying
 		}
 		if members := drained[service]; !hasAlive(alive, offers) {
-			r.reportFor(Warn, "serf members shows the reasons of the drains; see the manual: checks.md#draining-a-service",
+			r.reportFor(Warn, "serf members shows the reason for each drain; see the manual: checks.md#draining-a-service",
 				fmt.Sprintf("no alive member offers %s: it is drained on %s", quote(service), memberNames(members)), members...)
 		}
 	}

@@ -66,7 +66,7 @@ func TestFactsOfTheAgentBecomeFindings(t *testing.T) {
 			{diag.Facts{SnapshotErr: syscall.EROFS}, "snapshot", "fail files: the snapshot cannot be written: read-only file system => .*"},
 			{diag.Facts{SnapshotErr: os.ErrNotExist}, "gone/snapshot", "fail files: the snapshot cannot be written: .*"},
 			{diag.Facts{SnapshotErr: syscall.EIO, SnapshotReplacedAt: ago(0)}, "snapshot", "fail files: .*"},
-			{diag.Facts{SnapshotReplacedAt: ago(time.Second)}, "snapshot", "warn files: another process has changed .*"},
+			{diag.Facts{SnapshotReplacedAt: ago(time.Second)}, "snapshot", "warn files: another process changed .*"},
 			{diag.Facts{SnapshotReplacedAt: ago(2 * recentlyMax)}, "snapshot", ""},
 		} {
 			checkState(t, a, withFacts{facts: c.facts}, filepath.Join(dir, c.path), c.want)
@@ -107,7 +107,7 @@ func TestMissedEventsAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-time.After(time.Minute)
-		checkState(t, a, access, "", "warn events: .* ago, this agent found that it has missed user events.*events_missed")
+		checkState(t, a, access, "", "warn events: .* ago, this agent found that it had missed user events.*events_missed")
 		if got := a.Stats()["trouble"]["events_missed"]; got != "4" {
 			t.Errorf("got events_missed %q, want 4", got)
 		}
@@ -179,7 +179,7 @@ func TestIsolatedAgentNamesReapedMembers(t *testing.T) {
 		if n := len(a.Members()); n != 1 {
 			t.Fatalf("got %d members, want the others reaped", n)
 		}
-		wantFindings(t, a, Options{}, "cluster", "fail cluster: this agent is isolated.*it misses 2 members: n2, n3 => .*gone for good: serf force-leave NAME")
+		wantFindings(t, a, Options{}, "cluster", "fail cluster: this agent is isolated.*; 2 members missing: n2, n3 => .*gone for good: serf force-leave NAME")
 		wantFindings(t, a, Options{}, "seeds", "")
 	})
 }
@@ -246,7 +246,7 @@ func TestServiceThatGoesDownRepeatedlyIsReported(t *testing.T) {
 		wantFindings(t, agents[0], quick, "service", "")
 		announce(t, "down_http=80", agents[0])
 		announce(t, offered, agents[0])
-		const want = "warn service: n1: http has gone down 3 times in the last 5m0s => the log of n1 .*"
+		const want = "warn service: n1: http has gone down 3 times in the last 5m0s => for the reasons, see .* the log on n1"
 		wantFindings(t, agents[0], quick, "service", want)
 		wantFindings(t, agents[1], Options{Member: "n1"}, "service", want)
 		<-time.After(diag.OutagesAge)
@@ -273,7 +273,7 @@ func TestDrainOfARunIsReportedOnlyIfItIsLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agents, quick := start(t, 2, new(atomic.Value)), Options{Quick: true}
 		announce(t, deploying, agents...)
-		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "ok service: n2: http is drained by a run of deploy, begun .* ago => ")
+		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "ok service: n2: http is drained by a run of deploy, started .* ago => ")
 		announce(t, offered+" deploying_http=mine", agents[0])
 		<-time.After(runDrainMax)
 		for _, a := range agents {
@@ -289,7 +289,7 @@ func TestInstallOfAReleaseIsReportedOnlyIfItIsLong(t *testing.T) {
 		agents, quick := start(t, 2, new(atomic.Value)), Options{Quick: true}
 		announce(t, "down_http=80 deploying_http=release release_http=unfinished", agents[1])
 		wantFindings(t, agents[0], quick, "service", "")
-		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "ok service: n2: http is drained by a release, begun .* ago => ")
+		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "ok service: n2: http is drained by a release, started .* ago => ")
 		<-time.After(runDrainMax)
 		wantFindings(t, agents[0], quick, "service", "warn service: n2: a release has kept http drained for more than 5m0s => .*")
 	})
@@ -324,7 +324,7 @@ func TestWarningsOfTheStartAreRepeated(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "snapshot")
 		writeFile(t, path, "clock: 1\nclock: 2")
 		a := start(t, 1, new(atomic.Value), func(c *agent.Config) { c.SnapshotPath = path })[0]
-		wantFindings(t, a, Options{}, "start", "warn start: at its start, 2s ago, the agent warned: snapshot: skipped incomplete last line.*")
+		wantFindings(t, a, Options{}, "start", "warn start: at startup, 2s ago, the agent warned: snapshot: skipped incomplete last line.*")
 		<-time.After(time.Hour)
 		wantFindings(t, a, Options{}, "start", "")
 	})
@@ -332,7 +332,7 @@ func TestWarningsOfTheStartAreRepeated(t *testing.T) {
 
 func TestUnsentMessagesDoNotBlameASender(t *testing.T) {
 	for names, want := range map[string]bool{"answers_unsent": false, "answers_unsent events_unsent": false, "answers_unsent events_refused": true} {
-		testutil.Want(t, names, strings.Contains(limitsRemedy(strings.Fields(names)), "find the sender"), want)
+		testutil.Want(t, names, strings.Contains(limitsRemedy(strings.Fields(names)), "find out what is sending"), want)
 	}
 }
 
