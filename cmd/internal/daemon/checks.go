@@ -25,7 +25,7 @@ func (a *agentProcess) addCheckStats(groups map[string]map[string]string) {
 // collectCheckMetrics omits paused checks and services in maintenance, so that they cause no alert.
 // The drain of a run hides nothing, because its script may hang.
 func (a *agentProcess) collectCheckMetrics(e *httpapi.Exposition) {
-	e.Gauge("serf_check_up", "Whether the service of a check is up. Absent during a drain for maintenance, or while the check is paused.")
+	e.Gauge("serf_check_up", "Whether the checked service is up. Absent while the service is drained for maintenance or the check is paused.")
 	for _, s := range a.checks.Statuses() {
 		switch {
 		case s.Maintenance != "":

@@ -131,9 +131,9 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 	for _, w := range warnings {
 		text, remedy, _ := strings.Cut(w, "; ")
 		if isAboutHungDisk(w) {
-			remedy = "check that the volume with that file responds"
+			remedy = "check that the volume holding that file is responding"
 		}
-		checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Text: text, Remedy: cmp.Or(remedy, "correct the configuration; "+validateRemedy)})
+		checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Text: text, Remedy: cmp.Or(remedy, "fix the configuration; "+validateRemedy)})
 	}
 	return c, s.hideInChecks(checks)
 }
@@ -143,7 +143,7 @@ func isAboutHungDisk(warning string) bool {
 	return strings.HasSuffix(warning, ": the disk does not respond")
 }
 
-const validateRemedy = "to check the configuration again: serf agent -validate, with the options of the agent"
+const validateRemedy = "to check the configuration again: serf agent -validate, with the agent's options"
 
 // errorChecks returns a failed check for each part of err.
 func errorChecks(err error) []doctor.Check {
@@ -154,7 +154,7 @@ func errorChecks(err error) []doctor.Check {
 	for _, p := range startProblems(err) {
 		checks = append(checks, doctor.Check{
 			ID: "config", Result: doctor.Fail, Text: strings.NewReplacer("\n\n", " ", "\n", " ").Replace(p.reason),
-			Remedy: strings.Join(slices.Concat([]string{"correct this now, because the next start would fail"}, p.hints, []string{validateRemedy}), "; "),
+			Remedy: strings.Join(slices.Concat([]string{"fix this now, or the agent will fail to start next time"}, p.hints, []string{validateRemedy}), "; "),
 		})
 	}
 	return checks
@@ -167,6 +167,6 @@ func withGroupStep(text string, callerUID int) string {
 	if !ok || callerUID != 0 {
 		return text
 	}
-	remedy := "if the agent does not run as root, first run chgrp GROUP " + path + ", with its group; run chmod o-rwx " + path
+	remedy := "if the agent does not run as root, first run chgrp GROUP " + path + " with the agent's group; run chmod o-rwx " + path
 	return problem + remedy
 }

@@ -46,10 +46,10 @@ func nextAddress(applied, loaded config.Config, after config.Resolved, present n
 		return nil
 	case addr == present:
 		return []doctor.Check{{ID: "address", Result: doctor.OK,
-			Text: fmt.Sprintf("with the changed configuration, the next start announces %v again", addr)}}
+			Text: fmt.Sprintf("with the changed configuration, the agent will still announce %v after a restart", addr)}}
 	}
 	return []doctor.Check{{ID: "address", Result: doctor.Skip,
-		Text: fmt.Sprintf("with the changed configuration, the next start announces %v; whether members reach it there was not tested", addr)}}
+		Text: fmt.Sprintf("with the changed configuration, the agent will announce %v after a restart; whether members can reach it there was not tested", addr)}}
 }
 
 // unusedKeyFile returns a finding if the configured key is one of the current keys, but not the
@@ -59,9 +59,9 @@ func unusedKeyFile(current [][]byte, configured []byte, keyringFile string) []do
 		return nil
 	}
 	return []doctor.Check{{ID: "key", Result: doctor.Warn,
-		Text: "the key of the key file is installed, but is not the primary key: a change of keys is not complete",
-		Remedy: "find the key file with the newest key of the cluster; " +
-			"unless a change of keys is in progress, finish the last one with that file: serf keys -rotate=- -key-file=FILE"}}
+		Text: "the key in the key file is installed, but is not the primary key: a key change is incomplete",
+		Remedy: "find the key file that holds the cluster's newest key; " +
+			"unless a key change is in progress, finish the last one with that file: serf keys -rotate=- -key-file=FILE"}}
 }
 
 // reachKeys are the keys that decide whether other members can reach an agent and read its gossip.
@@ -74,11 +74,11 @@ func changedConfig(applied, loaded config.Config, mayReload, mayRestart, keepsAd
 	reload, restart := applied.Changes(loaded)
 	add := func(keys []string, isSafe bool, remedy string) {
 		if !isSafe {
-			remedy = "begin with the other findings about the configuration and the keys, and run serf doctor again"
+			remedy = "start with the other findings about the configuration and keys, then run serf doctor again"
 		}
 		if len(keys) > 0 {
 			checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Remedy: remedy,
-				Text: "the configuration has changed, but the agent still uses the old values of: " + strings.Join(keys, ", ")})
+				Text: "the configuration has changed, but the agent still uses the old values for: " + strings.Join(keys, ", ")})
 		}
 	}
 	reloadRemedy, restartRemedy := "reload the agent: systemctl reload serf, or send it SIGHUP", "restart the agent, or undo the change"+restartsHere
@@ -116,9 +116,9 @@ func labelChange(applied, loaded config.Config, before, after config.Resolved) [
 		return nil
 	}
 	return []doctor.Check{{ID: "config", Result: doctor.Warn,
-		Text: "the change of the cluster label skips a step: a reload or restart cuts this agent off from members with its current setting",
+		Text: "this cluster label change skips a step: a reload or restart would cut this agent off from members that use its current setting",
 		Remedy: "compare cluster_label and cluster_label_mode with serf info on another member; " +
-			"only if the members have the new values, reload the agent; otherwise " + seeLabels}}
+			"reload the agent only if the other members have the new values; otherwise " + seeLabels}}
 }
 
 // listener is a socket of an agent.
@@ -181,7 +181,7 @@ func unusableAddresses(current, next []listener) (checks []doctor.Check) {
 		}
 		var err error
 		if j := slices.IndexFunc(next[:i], l.overlaps); j >= 0 {
-			err = fmt.Errorf("%s has the same port", next[j].key)
+			err = fmt.Errorf("%s uses the same port", next[j].key)
 		} else if !slices.Contains(current, l) {
 			err = l.try()
 		}
@@ -189,7 +189,7 @@ func unusableAddresses(current, next []listener) (checks []doctor.Check) {
 			failed = l.key
 			checks = append(checks, doctor.Check{ID: "config", Result: doctor.Fail,
 				Text:   fmt.Sprintf("the next start would fail because of %s: %v", l.key, err),
-				Remedy: "undo the change, or write a free address of this host; run serf doctor again before a restart"})
+				Remedy: "undo the change, or use a free address on this host; run serf doctor again before restarting"})
 		}
 	}
 	return checks
@@ -208,13 +208,13 @@ func keysAfterRestart(current, stored [][]byte, keyringFile string) []doctor.Che
 	case len(current) == 0 && len(stored) == 0:
 		return nil
 	case len(current) == 0:
-		c.Text = "the configuration now has an encryption key: after a restart, this agent cannot reach members without it"
+		c.Text = "the configuration now has an encryption key: after a restart, this agent will be unable to reach members that do not have it"
 		c.Remedy = "give all agents the key and restart them together" + restartsHere
 	case len(stored) == 0 || lacks(stored)(current[0]) || lacks(current)(stored[0]):
 		c.Text = "a restart would lock this agent out, unless it has missed a rotation: it would not start with the encryption key that it uses now"
 		if keyringFile == "" && len(stored) > 0 {
-			c.Remedy = "on a member that has missed no rotation, look up primary_keys: serf keys -list -format=json; " +
-				"write the primary key of that member to the key file, or to encrypt_key if that is set; to keep later changes, " + c.Remedy
+			c.Remedy = "on a member that has not missed a rotation, look up primary_keys: serf keys -list -format=json; " +
+				"write that member's primary key to the key file, or to encrypt_key if that is set; to keep later changes, " + c.Remedy
 		}
 	case slices.ContainsFunc(current, lacks(stored)):
 		c.Text = "a restart would lose an installed encryption key"

@@ -39,7 +39,7 @@ func restartRisk(text, remedy string) doctor.Check {
 // asRisks repeats findings about changes on disk as risks: a restart for any reason applies them.
 func asRisks(findings ...doctor.Check) (risks []doctor.Check) {
 	for _, c := range findings {
-		risks = append(risks, restartRisk(c.Text, fmt.Sprintf("see the finding %q with this text", c.ID)))
+		risks = append(risks, restartRisk(c.Text, fmt.Sprintf("see the %q finding with the same text", c.ID)))
 	}
 	return risks
 }
@@ -69,11 +69,11 @@ func (a *agentProcess) tagRisks(next config.Config) []doctor.Check {
 		return slices.Contains(lost, key) && !isStored
 	}
 	if slices.ContainsFunc(servicetag.Tags(current).Drains(), endsDrain) {
-		text += "; that ends a drain"
+		text += "; this would end a drain"
 	}
-	remedy := "to keep them as they are, write the present tags to the configuration"
+	remedy := "to keep them as they are, write the current tags to the configuration"
 	if next.TagsFile != "" {
-		remedy = "to keep them as they are, write the present tags to the tags file, as a JSON object"
+		remedy = "to keep them as they are, write the current tags to the tags file, as a JSON object"
 	}
 	return []doctor.Check{restartRisk(text, remedy)}
 }
@@ -106,7 +106,7 @@ func (a *agentProcess) runRisks() []doctor.Check {
 		return nil
 	}
 	return []doctor.Check{restartRisk("a restart would interrupt a run or release on this member, and may end its drain",
-		"wait until it has ended")}
+		"wait for it to finish")}
 }
 
 // joinRisks returns the risks that the agent exits or stays alone, because next has no join address
@@ -119,16 +119,16 @@ func (a *agentProcess) joinRisks(next config.Config) (risks []doctor.Check) {
 	add := func(risk doctor.Check, mayWork bool) {
 		if mayWork {
 			risk.Result = doctor.Skip
-			risk.Text += "; whether one leads to this cluster in another way was not tested"
+			risk.Text += "; whether any of them reaches this cluster by another route was not tested"
 		}
 		risks = append(risks, risk)
 	}
 	if len(next.StartJoin) > 0 && !start.succeeds() {
-		add(restartRisk("the agent may exit after a restart, because no address of start_join is that of an alive member",
-			"move the addresses of start_join (-join) to retry_join"), start.unknown.Load())
+		add(restartRisk("the agent may exit after a restart, because no address in start_join belongs to an alive member",
+			"move the addresses from start_join (-join) to retry_join"), start.unknown.Load())
 	}
 	if len(next.RetryJoin) > 0 && next.RetryMaxAttempts > 0 && !retry.succeeds() {
-		add(restartRisk("the agent may exit after a restart, because no address of retry_join is that of an alive member",
+		add(restartRisk("the agent may exit after a restart, because no address in retry_join belongs to an alive member",
 			"remove retry_max_attempts (-retry-max)"), retry.unknown.Load())
 	}
 	applied := a.applied.Load()
@@ -137,7 +137,7 @@ func (a *agentProcess) joinRisks(next config.Config) (risks []doctor.Check) {
 	remembersMembers := keepsSnapshot && applied.RejoinAfterLeave && next.RejoinAfterLeave
 	findsMembers := start.other.Load() || retry.other.Load() || next.Discover != ""
 	if len(others) > 0 && !remembersMembers && !findsMembers {
-		add(restartRisk("the agent may stay alone after a restart, because no join address is that of another alive member",
+		add(restartRisk("the agent may not rejoin after a restart, because no join address belongs to another alive member",
 			fmt.Sprintf("add %v to retry_join", others[0].Addr)), start.unknown.Load() || retry.unknown.Load())
 	}
 	return risks

@@ -25,7 +25,7 @@ func (a *agentProcess) stateChecks(loaded *config.Config) (checks []doctor.Check
 		checks = a.changeChecks(*loaded)
 	} else {
 		checks = append(a.restartRisks(*a.applied.Load()), restartRisk("the agent would exit after a restart, because its configuration has errors",
-			`see the findings "config"`))
+			`see the "config" findings`))
 	}
 	return slices.Concat(checks, a.tagsFileChecks(), handlerChecks(a.handlers.Status(), time.Now()), a.localFindings(),
 		a.memberFindings(a.agent.Members()))
@@ -91,10 +91,10 @@ func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Ch
 			text := fmt.Sprintf("the handler for %s ", journal.QuoteUnprintable(h.Filters)) + fmt.Sprintf(format, args...)
 			checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.Warn, Text: text, Remedy: remedy})
 		}
-		const debug = `if it wrote any output, the log of the agent has it after "script output"; serf info shows the script`
+		const debug = `for any output it wrote, search the agent's log for "script output"; serf info shows the script`
 		failsOften := h.Failed > 1 && 2*h.Failed >= h.Runs && now.Sub(h.LastFailure) < handlerFailuresAgeMax
 		if h.FailedInRow > 0 || failsOften {
-			warn(debug, "has failed in %d of %d runs, last %v ago: %s", h.Failed, h.Runs, now.Sub(h.LastFailure).Round(time.Second), h.LastError)
+			warn(debug, "failed in %d of %d runs, most recently %v ago: %s", h.Failed, h.Runs, now.Sub(h.LastFailure).Round(time.Second), h.LastError)
 		}
 		running, waiting, limit := now.Sub(h.RunningSince), h.Queued+blocked, handlerHungAfter
 		if h.ForRun {
@@ -103,12 +103,12 @@ func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Ch
 		blocksEvents := running > handlerBlockingAfter && waiting > 0
 		if h.Stuck {
 			isHung = true
-			warn(`the log of the agent names them after "cannot be killed"; `+seeEvents,
-				"should have ended, but has processes that cannot be killed; it is busy, and a drain of its run lasts, until they exit")
+			warn(`the agent's log lists them after "cannot be killed"; `+seeEvents,
+				"should have stopped, but has processes that cannot be killed; until they exit, it stays busy and any drain for its run continues")
 		} else if !h.RunningSince.IsZero() && (running > limit || blocksEvents) {
 			isHung = true
-			warn("if it hangs, set handler_timeout, reload the agent, and then end its process",
-				"has been running for %v; events that wait: %d", running.Round(time.Second), waiting)
+			warn("if it is hung, set handler_timeout, reload the agent, and then kill the script",
+				"has been running for %v; events waiting: %d", running.Round(time.Second), waiting)
 		}
 		if h.Dropped > 0 {
 			warn(seeEvents, "is too slow: %d of its events were dropped", h.Dropped)
@@ -117,12 +117,12 @@ func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Ch
 	for _, h := range handlers {
 		if age := now.Sub(h.WaitingSince); !isHung && !h.WaitingSince.IsZero() && age > handlerBehindAfter {
 			checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.Warn, Remedy: seeEvents,
-				Text: fmt.Sprintf("the handler for %s is %v behind; events that wait: %d",
+				Text: fmt.Sprintf("the handler for %s is %v behind; events waiting: %d",
 					journal.QuoteUnprintable(h.Filters), age.Round(time.Second), h.Queued)})
 		}
 	}
 	if len(checks) == 0 && runs > 0 {
-		checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.OK, Text: "the last run of each event handler has succeeded"})
+		checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.OK, Text: "the last run of each event handler succeeded"})
 	}
 	return checks
 }
@@ -131,8 +131,8 @@ func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Ch
 func serviceChecks(services []check.Status) (checks []doctor.Check) {
 	for _, s := range services {
 		if s.IsDown() && s.Drain == "" {
-			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Remedy: "repair the service, or correct its check",
-				Text: fmt.Sprintf("%s is announced as down: %s", journal.QuoteUnprintable(s.Name), s.Reason)})
+			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Remedy: "fix the service or its check",
+				Text: fmt.Sprintf("%s is reported as down: %s", journal.QuoteUnprintable(s.Name), s.Reason)})
 		}
 	}
 	return checks
@@ -144,7 +144,7 @@ func redirectChecks(m *check.Monitor) (checks []doctor.Check) {
 	targets := m.Redirects()
 	for _, name := range slices.Sorted(maps.Keys(targets)) {
 		checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn,
-			Text:   fmt.Sprintf("the check of %s passes only with a redirect to %s, so a broken version may pass too", name, targets[name]),
+			Text:   fmt.Sprintf("the check for %s passes only with a redirect to %s, so a broken version may pass too", name, targets[name]),
 			Remedy: "see the manual: checks.md#choosing-a-check"})
 	}
 	return checks
@@ -167,14 +167,14 @@ func otherServices(members []*agent.Member, self string) (checks []doctor.Check)
 		}
 		if isAffected {
 			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Member: m.Name, Address: m.Addr.String(),
-				Remedy: "serf info on such a member shows the reason, under checks"})
+				Remedy: "serf info on an affected member shows the reason, under checks"})
 		}
 	}
 	var texts []string
 	for _, service := range slices.Sorted(maps.Keys(down)) {
 		texts = append(texts, journal.QuoteUnprintable(service)+" on "+display.First(down[service], shownMax, ", "))
 	}
-	return withText(checks, "other members announce services as down: "+display.First(texts, shownMax, "; "))
+	return withText(checks, "other members report services as down: "+display.First(texts, shownMax, "; "))
 }
 
 // withText sets the text of the entries that members have for a shared finding.

@@ -46,14 +46,14 @@ func TestDoctorReportsHandlers(t *testing.T) {
 		want   string
 	}{
 		{handler.Status{}, ""},
-		{handler.Status{Runs: 9, Failed: 1, LastFailure: now}, "has succeeded"},
-		{handler.Status{Runs: 5, Failed: 5, FailedInRow: 5, LastFailure: now, LastError: "exit status 1"}, "5 of 5 runs, last 0s ago: exit status 1"},
+		{handler.Status{Runs: 9, Failed: 1, LastFailure: now}, "handler succeeded"},
+		{handler.Status{Runs: 5, Failed: 5, FailedInRow: 5, LastFailure: now, LastError: "exit status 1"}, "5 of 5 runs, most recently 0s ago: exit status 1"},
 		{handler.Status{Runs: 6, Failed: 3, LastFailure: now}, "3 of 6 runs"},
 		{handler.Status{RunningSince: now.Add(-10 * time.Second)}, ""},
 		{handler.Status{RunningSince: now.Add(-10 * time.Second), Queued: 2}, "running for 10s"},
 		{handler.Status{RunningSince: now.Add(-time.Hour)}, "running for 1h"},
 		{handler.Status{RunningSince: now, Queued: 5, WaitingSince: now.Add(-10 * time.Second)}, ""},
-		{handler.Status{RunningSince: now, Queued: 134, WaitingSince: now.Add(-4 * time.Minute)}, "is 4m0s behind; events that wait: 134"},
+		{handler.Status{RunningSince: now, Queued: 134, WaitingSince: now.Add(-4 * time.Minute)}, "is 4m0s behind; events waiting: 134"},
 		{handler.Status{RunningSince: now.Add(-time.Hour), Queued: 1, WaitingSince: now.Add(-time.Hour)}, "running for 1h"},
 		{handler.Status{RunningSince: now.Add(-2 * time.Minute), ForRun: true}, ""},
 		{handler.Status{RunningSince: now.Add(-time.Hour), ForRun: true}, "running for 1h"},
@@ -63,7 +63,7 @@ func TestDoctorReportsHandlers(t *testing.T) {
 		checkFinding(t, handlerChecks([]handler.Status{c.status}, now), c.want)
 	}
 	blocking := []handler.Status{{Filters: "user:purge", Queued: 3}, {Filters: "user:deploy", RunningSince: now.Add(-10 * time.Second)}}
-	checkFinding(t, handlerChecks(blocking, now), "user:deploy has been running for 10s; events that wait: 3")
+	checkFinding(t, handlerChecks(blocking, now), "user:deploy has been running for 10s; events waiting: 3")
 }
 
 func TestEarlierDropsDoNotCountForTheVerdict(t *testing.T) {
@@ -78,8 +78,8 @@ func TestDoctorReportsServicesThatAreDown(t *testing.T) {
 		{check.Status{Name: "web", Up: true}, ""},
 		{check.Status{Name: "web", Up: true, Reason: "status 503"}, ""},
 		{check.Status{Name: "web", Paused: true, Reason: "no port"}, ""},
-		{check.Status{Name: "web", Reason: "status 503"}, "web is announced as down: status 503"},
-		{check.Status{Name: "a\nb", Reason: "timeout"}, `"a\nb" is announced as down`},
+		{check.Status{Name: "web", Reason: "status 503"}, "web is reported as down: status 503"},
+		{check.Status{Name: "a\nb", Reason: "timeout"}, `"a\nb" is reported as down`},
 	} {
 		checkFinding(t, serviceChecks([]check.Status{c.status}), c.want)
 	}
@@ -131,7 +131,7 @@ func TestDoctorTriesChangedAddresses(t *testing.T) {
 		{wildcard, []listener{own}, ""},
 		{own, []listener{{"bind", "udp", netip.MustParseAddrPort("127.0.0.1:0")}}, ""},
 		{own, []listener{other}, "would fail because of http_addr: listen tcp " + other.addr.String()},
-		{own, []listener{rpc, own}, "http_addr: rpc_addr has the same port"},
+		{own, []listener{rpc, own}, "http_addr: rpc_addr uses the same port"},
 	} {
 		checkFinding(t, unusableAddresses([]listener{c.current}, c.next), c.want)
 	}

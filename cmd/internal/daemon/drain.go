@@ -64,8 +64,8 @@ func idleDrains(members []*agent.Member) (checks []doctor.Check) {
 		}
 		if len(texts) > before {
 			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Member: m.Name, Address: m.Addr.String(),
-				Remedy: "give the service a check and an agent that supports drains, or delete the tag"})
+				Remedy: "add a check for the service and use an agent that supports drains, or delete the tag"})
 		}
 	}
-	return withText(checks, "tags that drain nothing: "+display.First(texts, shownMax, ", "))
+	return withText(checks, "tags that do not drain anything: "+display.First(texts, shownMax, ", "))
 }

@@ -76,11 +76,11 @@ func (a *agentProcess) onJoined(n int, addrs []string) {
 	}
 	port := a.agent.LocalAddr().Port()
 	if addr, other := withoutPort(addrs); addr != "" && port != agent.DefaultPort {
-		a.log.Printf(journal.Warn, "agent", "Joined only this agent itself: %s without a port means port %d. "+
-			"To join another agent there, name its port, for example %s", addr, port, other)
+		a.log.Printf(journal.Warn, "agent", "This agent only joined itself: %s without a port means port %d. "+
+			"To join another agent there, specify its port, for example %s", addr, port, other)
 		return
 	}
-	a.log.Printf(journal.Info, "agent", "Joined only this agent itself; no other members found")
+	a.log.Printf(journal.Info, "agent", "This agent only joined itself; no other members found")
 }
 
 // withoutPort returns the first of addrs that has no port, and the same address with the default

@@ -39,7 +39,7 @@ func onlyLoopbackAddress(c config.Config) error {
 	if !errors.Is(err, transport.ErrNoAdvertise) || isRouteSource(addr.Addr()) {
 		return nil
 	}
-	where, otherwise := "", "; otherwise set -advertise to the network of the cluster"
+	where, otherwise := "", "; otherwise set -advertise to the cluster's network"
 	if advertisesNetwork(c) {
 		where, otherwise = " in the network "+c.Advertise, ""
 	}

@@ -143,7 +143,7 @@ func (a *agentProcess) await(step func() error) (err error, interrupted bool) {
 	defer a.nameSlowReads()()
 	err, interrupted = a.runInterruptibly(startTimeout, step)
 	if interrupted {
-		a.out.output("Error: interrupted while the start was blocked, " +
+		a.out.output("Error: interrupted while startup was blocked, " +
 			"possibly by a file that cannot be read or a missing address")
 	}
 	return err, interrupted

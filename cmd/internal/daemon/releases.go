@@ -14,7 +14,7 @@ import (
 // This file shows the state of "serf release" on this member in the metrics and in serf doctor.
 
 func collectReleaseMetrics(e *httpapi.Exposition, statuses []wire.ReleaseStatus) {
-	e.Gauge("serf_release_wanted_info", "Version of the latest committed release that this server knows. Always 1.")
+	e.Gauge("serf_release_wanted_info", "Version of the latest committed release known to this server. Always 1.")
 	for _, s := range statuses {
 		if s.Wanted != "" {
 			e.Sample(1, "service", s.Service, "version", s.Wanted)
@@ -79,13 +79,13 @@ func judgeVersion(s wire.ReleaseStatus) (result doctor.Result, text, remedy stri
 	case s.State == "held":
 		return doctor.Warn, "this server stays drained until an install succeeds" + why, seeManual
 	case s.Behind && s.State == "maintenance":
-		return doctor.OK, fmt.Sprintf("this server installs %s after its maintenance", wanted), ""
+		return doctor.OK, fmt.Sprintf("this server will install %s after maintenance", wanted), ""
 	case s.Behind:
 		return doctor.Warn, "this server has not installed the latest release" + why, seeManual
 	case s.Version == "unfinished":
-		return doctor.Warn, "the last install has not succeeded, and there is no release to revert to" + why, "release a version that works"
+		return doctor.Warn, "the last install did not succeed, and there is no release to revert to" + why, "release a version that works"
 	case s.Wanted == "":
-		return doctor.OK, "this server knows no committed release", ""
+		return doctor.OK, "this server does not know of any committed release", ""
 	case s.Version != s.Wanted:
 		return doctor.OK, fmt.Sprintf("%s is installed but not committed, as on a canary; the wanted version is %s", s.Version, wanted), ""
 	}

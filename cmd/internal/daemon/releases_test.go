@@ -15,11 +15,11 @@ func TestFindingsAboutReleases(t *testing.T) {
 		result doctor.Result
 		text   string
 	}{
-		{status{}, doctor.OK, "knows no committed release"},
+		{status{}, doctor.OK, "does not know of any committed release"},
 		{status{Version: "v1", Wanted: "v1", Error: "v2: exit status 1"}, doctor.OK, "the wanted version v1 is installed"},
 		{status{Version: "v2", Wanted: "v1"}, doctor.OK, "v2 is installed but not committed"},
 		{status{Version: "unfinished", Wanted: "v1", Behind: true, State: "installing"}, doctor.OK, "in progress"},
-		{status{Version: "v1", Wanted: "v2", Behind: true, State: "maintenance"}, doctor.OK, "installs v2 after"},
+		{status{Version: "v1", Wanted: "v2", Behind: true, State: "maintenance"}, doctor.OK, "will install v2 after"},
 		{status{Version: "v1", Wanted: "v2", Behind: true, Error: "no turn"}, doctor.Warn, "latest release: no turn"},
 		{status{Version: "unfinished", State: "held"}, doctor.Warn, "stays drained"},
 		{status{Version: "unfinished"}, doctor.Warn, "no release to revert to"},

@@ -37,7 +37,7 @@ type reloaded struct {
 func (a *agentProcess) beginReload() {
 	if a.reload.result != nil {
 		a.reload.again = true
-		a.out.output("Waiting for the previous reload to end")
+		a.out.output("Waiting for the previous reload to finish")
 		return
 	}
 	a.out.output("Reloading configuration...")
@@ -174,7 +174,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	}
 	if names := a.config.ApplyReload(loaded); len(names) > 0 {
 		a.out.output(fmt.Sprintf("Warning: these changes need a restart: %s", strings.Join(names, ", ")))
-		a.out.info("Run serf doctor first: it names what a restart would lose")
+		a.out.info("Run serf doctor first: it shows what a restart would lose")
 	}
 	a.applied.Store(new(a.config))
 	handlers, options, _ := a.config.Handlers() // loaded has been checked

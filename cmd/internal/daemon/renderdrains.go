@@ -18,7 +18,7 @@ import (
 // server back since its last one.
 const drainReportAgeMax = 3 * time.Second
 
-const mayOnlyRead = "may only read; run it as root on the agent's host, or give it the role operator"
+const mayOnlyRead = "has read-only access; run it as root on the agent's host, or give it the operator role"
 
 // isNamedBy reports whether the value of a tag is the path of the file, or the end of that path.
 func (r *renderReport) isNamedBy(value string) bool {
@@ -43,12 +43,12 @@ func (f *renderedFiles) confirmDrain(file, service, member string, isDrained, ma
 	defer f.mu.Unlock()
 	reports := f.reportsOn(file)
 	if len(reports) == 0 {
-		return fmt.Errorf("no serf render keeps %s; start it, or correct the tag", journal.QuoteUnprintable(file))
+		return fmt.Errorf("serf render is not running for %s; start it, or fix the tag", journal.QuoteUnprintable(file))
 	}
 	for _, r := range reports {
 		if f.isRestartedAsReader(r) {
 			// Another start with the same rights would not help.
-			return fmt.Errorf("the serf render of %s has exited, and its successor %s", journal.QuoteUnprintable(r.File), mayOnlyRead)
+			return fmt.Errorf("serf render for %s has exited, and its replacement %s", journal.QuoteUnprintable(r.File), mayOnlyRead)
 		}
 		if err := r.confirmDrain(service, member, isDrained, mayKeep); err != nil {
 			return err
@@ -72,13 +72,13 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 	isKept := slices.Contains(l.Kept, member)
 	switch {
 	case r.trust() == anyReader:
-		return fmt.Errorf("the serf render of %s %s", file, mayOnlyRead)
+		return fmt.Errorf("serf render for %s %s", file, mayOnlyRead)
 	case r.isGone(now) || now.Sub(r.at) > drainReportAgeMax:
-		return fmt.Errorf("the serf render of %s has exited or is frozen; start that command again, or reload the agent if that file is retired", file)
+		return fmt.Errorf("serf render for %s has exited or is frozen; start that command again, or reload the agent if that file is no longer used", file)
 	case !r.HasLists:
-		return fmt.Errorf("the reports on %s have no lists; keep that file with serf render, or correct the tag", file)
+		return fmt.Errorf("the reports on %s do not include any lists; generate that file with serf render, or fix the tag", file)
 	case !hasList:
-		return fmt.Errorf("%s has no list of the service %q; correct the tag", file, service)
+		return fmt.Errorf("%s does not have a list for the service %q; fix the tag", file, service)
 	case slices.Contains(l.Drained, member), isKept && mayKeep:
 		return nil
 	case r.Problem != "":
@@ -89,9 +89,9 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 		return fmt.Errorf("%s %w outside this batch; lower -batch, add a server, or pass -min-up=0", file, wire.ErrLastServer)
 	case !isDrained && !mayKeep && member != "" && member == l.OnlyReached:
 		// The load balancer hides a firewall by its retries, until this server is drained.
-		return fmt.Errorf("the serf render of %s %w, possibly because of a firewall; open their port to that host", file, wire.ErrOthersUnreached)
+		return fmt.Errorf("serf render for %s %w, possibly because of a firewall; open their port to that host", file, wire.ErrOthersUnreached)
 	case !isDrained:
 		return nil
 	}
-	return fmt.Errorf("the drain has not reached the program that reads %s; see the log of its serf render", file)
+	return fmt.Errorf("the drain has not reached the program that reads %s; check the serf render log for that file", file)
 }

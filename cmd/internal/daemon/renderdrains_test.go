@@ -48,13 +48,13 @@ func TestDrainIsConfirmedOrItsCauseNamed(t *testing.T) {
 			{"web.conf", "http", "web2", true, ""},
 			{"web.conf", "http", "web2", false, "has no other working server"},
 			{"web.conf", "http", "web3", true, "has not reached the program"},
-			{"web.conf", "api", "web1", false, `no list of the service "api"`},
-			{"eb.conf", "http", "web1", false, "no serf render keeps eb.conf"},
+			{"web.conf", "api", "web1", false, `does not have a list for the service "api"`},
+			{"eb.conf", "http", "web1", false, "serf render is not running for eb.conf"},
 			{"stale.conf", "http", "web1", false, ""},
 			{"stale.conf", "http", "web3", false, "is stale (cannot reload);"},
 			{"stale.conf", "http", "", false, "is stale (cannot reload);"},
-			{"old.conf", "http", "", false, "have no lists"},
-			{"read.conf", "http", "web1", false, "may only read"},
+			{"old.conf", "http", "", false, "do not include any lists"},
+			{"read.conf", "http", "web1", false, "has read-only access"},
 		} {
 			wantConfirmation(t, f.confirmDrain(c.file, c.service, c.member, c.member != "", c.mayKeep), c.cause)
 		}
@@ -85,7 +85,7 @@ func TestOnlyRunningCommandsConfirmADrain(t *testing.T) {
 		testutil.Require(t, f.take(second, asOperator, reportOf("/b/web.conf", "")))
 		wantConfirmation(t, confirm(), "")
 		disconnect()
-		wantConfirmation(t, confirm(), "/b/web.conf has exited or is frozen; start that command again, or reload the agent if that file is retired")
+		wantConfirmation(t, confirm(), "/b/web.conf has exited or is frozen; start that command again, or reload the agent if that file is no longer used")
 	})
 }
 
@@ -103,7 +103,7 @@ func TestRestartWithOtherRightsConfirmsUnlessItMayOnlyRead(t *testing.T) {
 				testutil.Require(t, f.take(t.Context(), second, reportOf("/web.conf", "")))
 				err := f.confirmDrain("web.conf", "http", "web1", true, false)
 				if second == asReader {
-					wantConfirmation(t, err, "may only read; run it as root")
+					wantConfirmation(t, err, "has read-only access; run it as root")
 					return
 				}
 				wantConfirmation(t, err, "")

@@ -173,7 +173,7 @@ func (f *renderedFiles) forgetGone(log *journal.Journal) {
 	f.reports = slices.DeleteFunc(f.reports, func(r *renderReport) bool {
 		isGone := r.isGone(time.Now())
 		if isGone {
-			log.Printf(journal.Info, "agent", "no longer watching a file that serf render does not keep: %s",
+			log.Printf(journal.Info, "agent", "no longer watching a file that serf render does not maintain: %s",
 				journal.QuoteUnprintable(r.File))
 		}
 		return isGone
@@ -199,7 +199,7 @@ func (r *renderReport) finding(now time.Time) doctor.Check {
 	c, file := doctor.Check{ID: "render", Result: doctor.Warn, File: r.File}, journal.QuoteUnprintable(r.File)
 	switch {
 	case r.isGone(now):
-		c.Text = fmt.Sprintf("%s is no longer kept current: its serf render has exited or is frozen, and last reported %v ago",
+		c.Text = fmt.Sprintf("%s is no longer being updated: serf render has exited or is frozen, and last reported %v ago",
 			file, now.Sub(r.at).Round(time.Second))
 		c.Code, c.Remedy = "list-abandoned", seeStaleLists
 	case r.Problem != "":
@@ -257,7 +257,7 @@ func (f *renderedFiles) checks() (checks []doctor.Check) {
 		for _, service := range unserved[file] {
 			checks = append(checks, doctor.Check{
 				ID: "render", Result: doctor.Warn,
-				Text:   fmt.Sprintf("%s has no server of the service %q, so no request reaches it", journal.QuoteUnprintable(file), service),
+				Text:   fmt.Sprintf("%s does not list any servers for the service %q, so no requests reach it", journal.QuoteUnprintable(file), service),
 				Remedy: "see the manual: reference/render.md#adding-a-service",
 			})
 		}
@@ -273,7 +273,7 @@ func (f *renderedFiles) checks() (checks []doctor.Check) {
 }
 
 func (f *renderedFiles) collectMetrics(e *httpapi.Exposition) {
-	e.Gauge("serf_render_current", "Whether serf render keeps this file current. 0 if the file is stale or the command has gone.")
+	e.Gauge("serf_render_current", "Whether serf render is keeping this file up to date. 0 if the file is stale or the command is no longer running.")
 	byFile := f.findings()
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
 		current := 0.0

@@ -40,7 +40,7 @@ func TestRenderedFileIsCurrentStaleOrGone(t *testing.T) {
 		}
 		wantFinding(t, &f, doctor.Warn, `/web has been stale for 5s: "disk\nfull"`)
 		disconnect()
-		wantFinding(t, &f, doctor.Warn, "/web is no longer kept current")
+		wantFinding(t, &f, doctor.Warn, "/web is no longer being updated")
 
 		testutil.Require(t, f.report(t.Context(), "/web", ""))
 		wantFinding(t, &f, doctor.OK, "keeps /web current")
@@ -121,7 +121,7 @@ func TestReaderCannotOverruleABetterSender(t *testing.T) {
 			continue // root may have restarted the command with a weaker token
 		}
 		testutil.Require(t, f.take(t.Context(), c.other, rpc.RenderReport{File: "/web"}))
-		wantFinding(t, &f, doctor.Warn, "no longer kept current")
+		wantFinding(t, &f, doctor.Warn, "no longer being updated")
 
 		// A flood neither removes the report, nor keeps out another command.
 		for i := range renderReportsMax {
@@ -140,7 +140,7 @@ func TestServiceWithoutServersIsNamed(t *testing.T) {
 	lists := map[string]rpc.RenderedList{"api": {Unserved: true}, "http": {}}
 	testutil.Require(t, f.take(t.Context(), asReader, rpc.RenderReport{File: "/web", Lists: lists}))
 	checks := f.checks()
-	if len(checks) != 2 || checks[1].Result != doctor.Warn || !strings.Contains(checks[1].Text, `/web has no server of the service "api"`) {
+	if len(checks) != 2 || checks[1].Result != doctor.Warn || !strings.Contains(checks[1].Text, `/web does not list any servers for the service "api"`) {
 		t.Errorf("got %+v", checks)
 	}
 }
@@ -164,7 +164,7 @@ func TestServerThatFailsTheCheckIsAWarning(t *testing.T) {
 		t.Errorf("got %+v", checks)
 	}
 	disconnect()
-	wantFinding(t, &f, doctor.Warn, "no longer kept current")
+	wantFinding(t, &f, doctor.Warn, "no longer being updated")
 }
 
 func TestCheckFailuresAreLimitedAndDisplaceNoDrain(t *testing.T) {

@@ -69,7 +69,7 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, se
 	c := doctor.Check{ID: "render", Result: doctor.Warn}
 	switch err := f.confirmDrain(file, service, "", false, false); {
 	case err == nil:
-		c.Result, c.Text = doctor.OK, "this load balancer can confirm the drains of releases ("+tag+")"
+		c.Result, c.Text = doctor.OK, "this load balancer can confirm drains for releases ("+tag+")"
 		var others []string
 		for _, r := range lists {
 			if !r.isNamedBy(file) {
@@ -77,18 +77,18 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, se
 			}
 		}
 		if len(others) > 0 {
-			c.Text += "; they do not wait for the list in " + display.First(others, shownFilesMax, ", ")
+			c.Text += "; releases do not wait for the list in " + display.First(others, shownFilesMax, ", ")
 		}
 	case len(servers) == 0:
 		// With lists_web for the service http, releases go ahead without this load balancer.
-		c.Text = fmt.Sprintf("the tag %s protects no release: this agent knows no server of the service %q, and cannot confirm drains: %v",
+		c.Text = fmt.Sprintf("the tag %s does not protect any release: this agent does not know of any servers for the service %q, and cannot confirm drains: %v",
 			tag, service, err)
-		c.Remedy = "if the tag names no service of yours: serf tags -delete " + journal.ShellWord(key) + "; " + seeConfirmations
+		c.Remedy = "if the tag does not refer to one of your services: serf tags -delete " + journal.ShellWord(key) + "; " + seeConfirmations
 	case !isAnyUp(service, servers) && hasFile(lists, file):
 		// On a new site, the file waits for its first server, which the first release brings.
-		c.Text = fmt.Sprintf("no server of %s is up, so a release needs no confirmation now; this load balancer cannot confirm drains yet (%s): %v",
+		c.Text = fmt.Sprintf("no server for %s is up, so a release does not need confirmation right now; this load balancer cannot confirm drains yet (%s): %v",
 			journal.QuoteUnprintable(service), tag, err)
-		c.Remedy = "release a version that works, or repair the service; run serf doctor again"
+		c.Remedy = "release a version that works, or fix the service; run serf doctor again"
 	default:
 		when := ""
 		if !isAnyUp(service, servers) {
@@ -121,7 +121,7 @@ func (f *renderedFiles) otherFiles(service, file string, lists []*renderReport) 
 func (f *renderedFiles) missingTag(service, file string, files int, servers []servicetag.Tags) doctor.Check {
 	key, value := servicetag.Name(service).ListsKey(), f.shortName(file)
 	c := doctor.Check{ID: "render", Result: doctor.Warn,
-		Text: fmt.Sprintf("releases of %s do not wait until %s has dropped a server, because this agent lacks the tag %s",
+		Text: fmt.Sprintf("releases of %s do not wait until %s has dropped a server, because this agent does not have the tag %s",
 			journal.QuoteUnprintable(service), journal.QuoteUnprintable(file), journal.QuoteUnprintable(key))}
 	if files > 1 {
 		c.Text += fmt.Sprintf("; %d files have such a list, and the tag can name only one", files)
@@ -133,7 +133,7 @@ func (f *renderedFiles) missingTag(service, file string, files int, servers []se
 		c.Text += fmt.Sprintf("; this load balancer cannot confirm drains yet: %v", err)
 	case err != nil:
 		c.Text += fmt.Sprintf("; with that tag, they would fail now: %v", err)
-		c.Remedy = "first correct why they would fail; " + c.Remedy
+		c.Remedy = "first fix the cause of that failure; " + c.Remedy
 	}
 	return c
 }

@@ -31,15 +31,15 @@ func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
 		}{
 			{servicetag.Tags{"lists_http": "web.conf", "lists_none": "", "role": "lb"}, confirms},
 			{servicetag.Tags{"lists_http": "web.conf", "lists_notes": "web.conf"}, confirms + confirms},
-			{servicetag.Tags{"lists_http": "other.conf"}, `warn: releases of http fail, .*\(lists_http=other.conf\): no serf render keeps other.conf.*` +
+			{servicetag.Tags{"lists_http": "other.conf"}, `warn: releases of http fail, .*\(lists_http=other.conf\): serf render is not running for other.conf.*` +
 				`=> if the load balancer reads /etc/web.conf instead: serf tags -set lists_http=web.conf; see .*\n`},
-			{servicetag.Tags{"lists_http": "web.conf", "lists_api": "web.conf"}, `warn: releases of api fail, .*has no list.*\n` + confirms},
+			{servicetag.Tags{"lists_http": "web.conf", "lists_api": "web.conf"}, `warn: releases of api fail, .*does not have a list.*\n` + confirms},
 			{nil, missing},
 			{servicetag.Tags{"lists_http": ""}, missing},
 			{servicetag.Tags{"list_http": "web.conf"}, missing},
-			{servicetag.Tags{"lists_web": "web.conf"}, `warn: the tag lists_web=web.conf protects no release: .* serf tags -delete lists_web; .*\n` + missing},
-			{servicetag.Tags{"lists_HTTP": "web.conf"}, `warn: the tag lists_HTTP=web.conf protects no release: .*\n` + missing},
-			{servicetag.Tags{"lists_http": "web.conf", "lists_old": "x"}, confirms + `warn: the tag lists_old=x protects no release: .*\n`},
+			{servicetag.Tags{"lists_web": "web.conf"}, `warn: the tag lists_web=web.conf does not protect any release: .* serf tags -delete lists_web; .*\n` + missing},
+			{servicetag.Tags{"lists_HTTP": "web.conf"}, `warn: the tag lists_HTTP=web.conf does not protect any release: .*\n` + missing},
+			{servicetag.Tags{"lists_http": "web.conf", "lists_old": "x"}, confirms + `warn: the tag lists_old=x does not protect any release: .*\n`},
 		} {
 			var f renderedFiles
 			lists := map[string]rpc.RenderedList{"http": {}, "munin": {}, "notes": {}, "old": {}}
@@ -59,7 +59,7 @@ func TestCommandForAMissingTagNamesItsFile(t *testing.T) {
 		}{
 			{asRoot, []string{"/a/web.conf"}, "/b/web.conf", "=> if .* lists_http=/a/web.conf;"},
 			{asRoot, []string{"/a b"}, "/c.conf", "=> if .* 'lists_http=a b';"},
-			{asReader, []string{"/a.conf"}, "/c.conf", "would fail now: .*may only read.* => first correct .* lists_http=a.conf;"},
+			{asReader, []string{"/a.conf"}, "/c.conf", "would fail now: .*has read-only access.* => first fix .* lists_http=a.conf;"},
 		} {
 			var f renderedFiles
 			for _, file := range c.files {
@@ -83,12 +83,12 @@ func TestDoctorNamesEachFileWithAListOfTheService(t *testing.T) {
 		disconnect()
 		const one = "warn: .*4 files have such a list, and the tag can name only one"
 		wantTagChecks(t, &f, nil, members,
-			one+".*may only read.* => first correct .*lists_http=a-reader.conf;.*\n"+
-				one+".*has exited.* => first correct .*lists_http=exited.conf;.*\n"+
+			one+".*has read-only access.* => first fix .*lists_http=a-reader.conf;.*\n"+
+				one+".*has exited.* => first fix .*lists_http=exited.conf;.*\n"+
 				one+" => if .*lists_http=hosts.conf;.*\n"+
 				one+" => if .*lists_http=upstream.conf;.*\n")
 		wantTagChecks(t, &f, servicetag.Tags{"lists_http": "hosts.conf"}, members,
-			"ok: .*; they do not wait for the list in /a-reader.conf, /exited.conf, /nginx/upstream.conf => \n")
+			"ok: .*; releases do not wait for the list in /a-reader.conf, /exited.conf, /nginx/upstream.conf => \n")
 		wantTagChecks(t, &f, servicetag.Tags{"lists_http": "upstrem.conf"}, members,
 			"warn: .* => if [^;]*lists_http=hosts.conf; if [^;]*lists_http=upstream.conf; see .*\n")
 		wantTagChecks(t, &f, servicetag.Tags{"lists_http": "exited.conf"}, members, "warn: .*has exited.* => see .*\n")
@@ -101,14 +101,14 @@ func TestDoctorForecastsNoFailureForServersThatAreDown(t *testing.T) {
 		testutil.Require(t, f.take(t.Context(), asRoot, rpc.RenderReport{
 			File: "/etc/web.conf", Problem: "no server", Lists: map[string]rpc.RenderedList{"http": {}}, HasLists: true,
 		}))
-		const goesAhead = "no server of http is up, so a release needs no confirmation now; .* => release a version"
+		const goesAhead = "no server for http is up, so a release does not need confirmation right now; .* => release a version"
 		for _, c := range []struct{ server, file, want string }{
 			{"down_http=80", "web.conf", goesAhead},
 			{"down_http=80 release_http=v1", "web.conf", goesAhead},
 			{"down_http=80 drain_http=disk", "web.conf", goesAhead},
 			{"port_http=80", "web.conf", "releases of http fail, because"},
 			{"down_http=80", "typo.conf", "releases of http fail, once a server is up, because"},
-			{"down_http=80 release_http=v1", "", ".*lacks the tag lists_http; this load balancer cannot confirm drains yet"},
+			{"down_http=80 release_http=v1", "", ".*does not have the tag lists_http; this load balancer cannot confirm drains yet"},
 		} {
 			members := []*agent.Member{
 				{Status: agent.StatusAlive, Tags: testutil.Tags("down_http=80")},

@@ -24,7 +24,7 @@ func (a *agentProcess) tagsFileChecks() []doctor.Check {
 		return nil
 	}
 	return []doctor.Check{{ID: "config", Result: doctor.Warn,
-		Text:   fmt.Sprintf("the tags file %s is read only at the start, and differs from the tags in use: %s", applied.TagsFile, listTags(keys)),
+		Text:   fmt.Sprintf("the tags file %s is only read at startup, and differs from the tags in use: %s", applied.TagsFile, listTags(keys)),
 		Remedy: "if you have edited it, make the same changes with serf tags, which overwrites the file"}}
 }
 

@@ -34,10 +34,10 @@ func valueChecks(s values.Status) (checks []doctor.Check) {
 	}
 	if s.Damaged != "" {
 		add(doctor.Warn, "see the manual: values.md#after-a-restart",
-			"the values file was damaged at the start, and is kept as %s", journal.QuoteUnprintable(s.Damaged))
+			"the values file was found damaged at startup, and was saved as %s", journal.QuoteUnprintable(s.Damaged))
 	}
 	if s.InUse && !s.IsUsable {
-		add(doctor.Warn, "correct what the other findings report", "this agent has not received the values of its cluster")
+		add(doctor.Warn, "fix the problems in the other findings", "this agent has not received the cluster's values")
 	}
 	if s.Values > 0 && s.Path == "" {
 		add(doctor.Warn, "see the manual: values.md#is-the-change-safe", "this agent does not save values, because it has no snapshot")
@@ -49,10 +49,10 @@ func valueChecks(s values.Status) (checks []doctor.Check) {
 }
 
 func collectValueMetrics(e *httpapi.Exposition, s values.Status) {
-	e.Gauge("serf_values", "Values that this agent has.").Sample(float64(s.Values))
+	e.Gauge("serf_values", "Number of values on this agent.").Sample(float64(s.Values))
 	failing := 0.0
 	if s.SaveErr != nil {
 		failing = 1
 	}
-	e.Gauge("serf_values_file_failing", "Whether this agent fails to save its values.").Sample(failing)
+	e.Gauge("serf_values_file_failing", "Whether this agent is failing to save its values.").Sample(failing)
 }

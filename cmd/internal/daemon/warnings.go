@@ -38,7 +38,7 @@ func (a *agentProcess) setupWarnings(agentUID int) (warnings []warning) {
 	add("agent.ipc", certificateWarning(a.config.RPCTLSCert, a.listen.TLS, time.Now()))
 	add("agent.http", certificateWarning(a.config.HTTPTLSCert, a.web.listen.TLS, time.Now()))
 	if role := a.anonymousRoles().Remote; a.config.HTTPAddr != "" && role > auth.Read {
-		const remedy = "set http_anonymous to read and give tokens to those who need more (auth_tokens_file)"
+		const remedy = "set http_anonymous to read and give tokens to clients that need more access (auth_tokens_file)"
 		add("agent.http", fmt.Sprintf("HTTP clients without a token have the role %v; %s", role, remedy))
 	}
 	return warnings
@@ -112,8 +112,8 @@ func (a *agentProcess) ignoredKey() string {
 	if err != nil || a.config.KeyringFile == "" || a.config.EncryptKey == "" || slices.ContainsFunc(keys, isConfigured) {
 		return ""
 	}
-	const remedy = "write the newest key of the cluster to the key file; " +
-		"only if the keyring file lacks that key, rename the keyring file and restart the agent" + doctorFirst
+	const remedy = "write the cluster's newest key to the key file; " +
+		"if (and only if) that key is not in the keyring file, rename the keyring file and restart the agent" + doctorFirst
 	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; %s", a.config.KeyringFile, remedy)
 }
 
@@ -134,7 +134,7 @@ func excludedUsers(rpcAddr string, allowed []int, agentUID int) string {
 		return ""
 	}
 	return fmt.Sprintf("rpc_socket_uids locks out %s, even in handlers and serf render; "+
-		"unless you intend that, add each missing ID to the list", strings.Join(excluded, " and "))
+		"unless this is intentional, add each missing ID to the list", strings.Join(excluded, " and "))
 }
 
 // openRPC warns if other hosts can control the agent without a token or certificate.
@@ -169,15 +169,15 @@ func certificateWarning(path string, server *tls.Config, now time.Time) string {
 		if err != nil {
 			continue // clients report that
 		}
-		const renew = "; replace the certificate and its key, which the agent then reads again, " +
-			"but first give a self-signed certificate to all clients"
+		const renew = "; replace the certificate and its key (the agent reloads them), " +
+			"but if the new certificate is self-signed, give it to all clients first"
 		switch left, end := c.NotAfter.Sub(now), c.NotAfter.UTC().Format(time.RFC3339); {
 		case left < 0:
 			return fmt.Sprintf("a certificate in %s expired at %s%s", path, end, renew)
 		case left < min(expiryWarning, c.NotAfter.Sub(c.NotBefore)/expiryShare):
 			return fmt.Sprintf("a certificate in %s expires at %s%s", path, end, renew)
 		case now.Before(c.NotBefore):
-			return fmt.Sprintf("a certificate in %s is not valid before %s; check the clock of this host", path, c.NotBefore.UTC().Format(time.RFC3339))
+			return fmt.Sprintf("a certificate in %s is not valid before %s; check this host's clock", path, c.NotBefore.UTC().Format(time.RFC3339))
 		}
 	}
 	return ""

@@ -52,7 +52,7 @@ func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
 // port of the URL. A check with exec: always fails.
 func (c Check) AttemptAt(ctx context.Context, addr netip.AddrPort) error {
 	if c.command != "" {
-		return errors.New("a program cannot test another host")
+		return errors.New("an exec: check cannot test another host")
 	}
 	err := c.connect(ctx, []netip.Addr{addr.Addr()}, addr)
 	if isRedirect(err) {

@@ -41,7 +41,7 @@ func Parse(texts []string) ([]Check, error) {
 			errs = append(errs, fmt.Errorf("invalid check %q: %w", userInfo.ReplaceAllString(text, "://***@"), err))
 		case slices.Contains(checks, c): // a file and a flag may repeat it
 		case slices.ContainsFunc(checks, func(other Check) bool { return other.name == c.name }):
-			errs = append(errs, fmt.Errorf("invalid check %q: the service %q has another check; want one for each", text, c.name))
+			errs = append(errs, fmt.Errorf("invalid check %q: the service %q already has a check; want one check per service", text, c.name))
 		default:
 			checks = append(checks, c)
 		}
@@ -75,7 +75,7 @@ func parse(text string) (Check, error) {
 		return c, fmt.Errorf("want a name of 1 to %d letters, digits, dots, dashes or underscores", nameBytesMax)
 	}
 	if strings.ContainsFunc(c.path, notInURL) {
-		return c, errors.New("want a path of ASCII characters without spaces, encoded as in a URL; a program needs exec:")
+		return c, errors.New("want a URL-encoded ASCII path without spaces; to run a program, use exec:")
 	}
 	return c, nil
 }
@@ -83,10 +83,10 @@ func parse(text string) (Check, error) {
 func (c *Check) setURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || strings.ContainsFunc(text+u.Host, notInURL) {
-		return errors.New("want a URL such as https://www.example.com:8443/healthz, of ASCII characters without spaces")
+		return errors.New("want a URL such as https://www.example.com:8443/healthz, in ASCII and without spaces")
 	}
 	if u.User != nil {
-		return errors.New("want a URL without a user and password; a check that logs in needs exec:")
+		return errors.New("want a URL without a user and password; for a check that logs in, use exec:")
 	}
 	c.host, c.path, c.tls, c.urlPort = u.Host, u.RequestURI(), u.Scheme == "https", 80
 	if c.tls {

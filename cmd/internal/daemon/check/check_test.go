@@ -31,13 +31,13 @@ func TestAllFormsAreParsed(t *testing.T) {
 
 func TestInvalidChecksAreRejected(t *testing.T) {
 	for want, texts := range map[string][]string{
-		"want NAME=tcp, NAME=/PATH, ": {"http=healthz", "", "http", "http=", "http=exec: ", "http=ftp://a/", "http=tcp:80"},
-		"want a URL such as":          {"http=http://", "http=https:///a", "http=http://a/b c", "http=http://%C3%A4/", "http=http://a:b/"},
-		"want a URL without":          {"http=http://a:b@c/"},
-		"want a port":                 {"http=http://a:0/", "http=http://a:65536/"},
-		"want a name of":              {"=tcp", "a b=tcp", "ä=tcp", strings.Repeat("a", 63) + "=tcp"},
-		"want a path of":              {"http=/bin/test -e x", "http=/a\r\nHost: b", "http=/ä"},
-		"the service \"db\"":          {"db=/"},
+		"want NAME=tcp, NAME=/PATH, ":   {"http=healthz", "", "http", "http=", "http=exec: ", "http=ftp://a/", "http=tcp:80"},
+		"want a URL such as":            {"http=http://", "http=https:///a", "http=http://a/b c", "http=http://%C3%A4/", "http=http://a:b/"},
+		"want a URL without":            {"http=http://a:b@c/"},
+		"want a port":                   {"http=http://a:0/", "http=http://a:65536/"},
+		"want a name of":                {"=tcp", "a b=tcp", "ä=tcp", strings.Repeat("a", 63) + "=tcp"},
+		"want a URL-encoded ASCII path": {"http=/bin/test -e x", "http=/a\r\nHost: b", "http=/ä"},
+		"the service \"db\"":            {"db=/"},
 	} {
 		for _, text := range texts {
 			_, err := Parse([]string{"db=tcp", text})

@@ -173,6 +173,6 @@ func (m *Monitor) addTag(announced map[string]string, key, value, consequence st
 	if len(membership.AppendTags(nil, membership.ProtocolVersionMax, announced)) > membership.TagsBytesMax {
 		delete(announced, key)
 		m.log.PrintfLimitedFor(key, "deploy tag", journal.Warn, "agent",
-			"No room for the tag %s, so %s (limit of all tags: %d bytes)", key, consequence, membership.TagsBytesMax)
+			"No room for the tag %s, so %s (tags are limited to %d bytes in total)", key, consequence, membership.TagsBytesMax)
 	}
 }

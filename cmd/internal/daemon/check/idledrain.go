@@ -15,7 +15,7 @@ func IdleDrainWarnings(tags map[string]string, checked []string) (warnings []str
 	for _, name := range servicetag.Tags(tags).Drains() {
 		isMeantAsDrain := servicetag.Tags(tags).Service(name).HasIdleDrain() || len(checked) > 0
 		if isMeantAsDrain && !slices.Contains(checked, name) {
-			warnings = append(warnings, fmt.Sprintf("the tag %s drains nothing, because there is no check %q; add the check, or delete the tag",
+			warnings = append(warnings, fmt.Sprintf("the tag %s does not drain anything, because there is no check %q; add the check, or delete the tag",
 				journal.QuoteUnprintable(servicetag.Name(name).DrainKey()), name))
 		}
 	}

@@ -8,9 +8,9 @@ import (
 func TestOnlyDrainsWithoutACheckAreReported(t *testing.T) {
 	for _, tt := range []struct{ tags, checked, want string }{
 		{"port_http drain_http", "http", ""},
-		{"port_http drain_http", "", `the tag drain_http drains nothing, because there is no check "http"`},
-		{"port_http drain_htp", "http", "the tag drain_htp drains nothing"},
-		{"port_http drain_\x1b", "http", `the tag "drain_\x1b" drains nothing`},
+		{"port_http drain_http", "", `the tag drain_http does not drain anything, because there is no check "http"`},
+		{"port_http drain_htp", "http", "the tag drain_htp does not drain anything"},
+		{"port_http drain_\x1b", "http", `the tag "drain_\x1b" does not drain anything`},
 		{"port_http drain_timeout", "", ""},
 	} {
 		tags := make(map[string]string)

@@ -280,7 +280,7 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 func (m *Monitor) warnOfRedirect(s *service, r redirect) {
 	if !s.redirected {
 		s.redirected = true
-		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, after which it cannot test the service; "+
+		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, so it cannot test the service itself; "+
 			"exempt its path from the redirect, or use %[1]s=URL if this host serves the target", s.check.name, r)
 	}
 }

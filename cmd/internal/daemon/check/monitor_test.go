@@ -305,7 +305,7 @@ func TestProgramThatCannotBeKilledRunsOnce(t *testing.T) {
 		released := make(chan error)
 		f.setResult(func(context.Context) error { return <-released })
 		f.Pass(time.Minute)
-		f.want("down: an earlier attempt has processes that have not exited", "port_http=80", "down_http=80")
+		f.want("down: processes from an earlier attempt are still running", "port_http=80", "down_http=80")
 		if n := len(f.takeAttempts()); n != 1 {
 			f.t.Errorf("%d attempts have started", n)
 		}
@@ -401,7 +401,7 @@ func takeLog(m *Monitor) string {
 }
 
 func TestEachChangeIsLoggedOnce(t *testing.T) {
-	const idle = `WARN the tag drain_http drains nothing, because there is no check "http"; add the check, or delete the tag`
+	const idle = `WARN the tag drain_http does not drain anything, because there is no check "http"; add the check, or delete the tag`
 	moved := func(context.Context) error { return redirect("/login") }
 	withFixture(t, hang, func(f *fixture) {
 		want := func(lines ...string) {
@@ -412,7 +412,7 @@ func TestEachChangeIsLoggedOnce(t *testing.T) {
 		f.attempt(hang)
 		want("WARN is down: no result after 1s", "WARN is down: no result after 2s")
 		f.attempt(moved, moved, moved, moved)
-		want("WARN passes with a redirect to /login, after which it cannot test the service; exempt its path from the redirect, or use http=URL if this host serves the target", "is up")
+		want("WARN passes with a redirect to /login, so it cannot test the service itself; exempt its path from the redirect, or use http=URL if this host serves the target", "is up")
 		testutil.Require(t, f.update(map[string]string{"drain_http": "disk"}))
 		want("is drained: disk (up)")
 		f.attempt(fail, fail, fail, fail)
@@ -490,7 +490,7 @@ func TestReloadRestartsOnlyWhatHasChanged(t *testing.T) {
 		m.Apply(map[string]string{"port_a": "1", "drain_a": "disk"})
 		takeLog(m.Monitor)
 		m.Set(nil, time.Minute)
-		testutil.Want(t, "warning", strings.HasPrefix(takeLog(m.Monitor), "WARN the tag drain_a drains nothing"), true)
+		testutil.Want(t, "warning", strings.HasPrefix(takeLog(m.Monitor), "WARN the tag drain_a does not drain anything"), true)
 	})
 }
 

@@ -74,12 +74,12 @@ func (m *Monitor) addVersions(announced map[string]string) {
 		key, version := servicetag.Name(name).VersionKey(), m.releases[name].Version
 		if own, isSet := announced[key]; isSet && version != "" && own != version {
 			m.log.PrintfLimitedFor(key, "version tag", journal.Warn, "agent",
-				"The tag %s hides the version that serf release has installed; remove it from the configuration, or with serf tags -delete", key)
+				"The tag %s hides the version that serf release installed; remove it from the configuration, or use serf tags -delete", key)
 		}
 		m.addTag(announced, key, version, "only serf release -list shows the version")
 	}
 	// These come last, so that they never take the room of a version.
 	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
-		m.addTag(announced, servicetag.Name(name).RevertKey(), m.releases[name].Reverting, "the web page does not name the version that has failed")
+		m.addTag(announced, servicetag.Name(name).RevertKey(), m.releases[name].Reverting, "the web page does not show which version failed")
 	}
 }

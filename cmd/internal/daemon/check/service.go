@@ -204,7 +204,7 @@ func (s *service) within(ctx context.Context, timeout time.Duration, attempt fun
 	select {
 	case s.busy <- struct{}{}:
 	case <-time.After(max(timeout, procgroup.EndTimeout)):
-		return errors.New("an earlier attempt has processes that have not exited")
+		return errors.New("processes from an earlier attempt are still running")
 	case <-ctx.Done():
 		return ctx.Err()
 	}

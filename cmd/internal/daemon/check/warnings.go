@@ -44,7 +44,7 @@ func checkCommand(words []string) error {
 		return fmt.Errorf("%s: %w", quote(program), err)
 	}
 	if procgroup.NeedsShell(path) {
-		return fmt.Errorf("%s names no interpreter; begin it with a line such as #!/bin/sh", quote(path))
+		return fmt.Errorf("%s does not specify an interpreter; start it with a line such as #!/bin/sh", quote(path))
 	}
 	return nil
 }
@@ -60,15 +60,15 @@ func (c Check) pathMistake() string {
 	path, _, _ := strings.Cut(c.path, "?") // a query can have any text
 	switch {
 	case furtherCheck().MatchString(path):
-		return "its path contains another check; give each its own flag or list element"
+		return "its path contains another check; put each in its own flag or list element"
 	case addrlist.IsTemplate(path):
-		return "its path contains a variable that was not replaced; write its value"
+		return "its path contains an unexpanded variable; use its value instead"
 	case strings.TrimRight(path, `",`) != path:
-		return "its path ends with a quotation mark or a comma, which is a part of the request; remove it"
+		return "its path ends with a quotation mark or a comma, which is sent as part of the request; remove it"
 	case hostInPath().MatchString(path):
-		return "its path begins with a host or a port; write a URL such as http://localhost:8080/healthz"
+		return "its path starts with a host or a port; use a URL such as http://localhost:8080/healthz"
 	case c.host == "" && isInstalledProgram(path):
-		return "its path is a program, but is requested with HTTP; write exec: before it"
+		return "its path is a program, but would be requested over HTTP; prefix it with exec:"
 	}
 	return ""
 }

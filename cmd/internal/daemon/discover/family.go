@@ -124,7 +124,7 @@ func (f family) interfaces(name string, announced netip.Addr) ([]net.Interface, 
 	}
 	list := f.choose(all, interfaceAddrs, announced)
 	if len(list) == 0 {
-		return nil, fmt.Errorf("no interface with an %s address can multicast", f.name)
+		return nil, fmt.Errorf("no interface with an %s address supports multicast", f.name)
 	}
 	return list, nil
 }

@@ -141,7 +141,7 @@ func (d *Discovery) sendQueriesFromPort() (sockets []querySocket) {
 		for i := range interfaces {
 			sender, err := l.family.listen(&interfaces[i])
 			if err != nil {
-				d.log.Printf(journal.Debug, component, "asking from port %d on %s: %v", port, interfaces[i].Name, err)
+				d.log.Printf(journal.Debug, component, "querying from port %d on %s: %v", port, interfaces[i].Name, err)
 				continue
 			}
 			sockets = append(sockets, querySocket{family: l.family, conn: sender, isShared: true})

@@ -58,7 +58,7 @@ func newName(text string) (dnsmessage.Name, error) {
 	}
 	for label := range strings.SplitSeq(strings.TrimSuffix(text, "."), ".") {
 		if label == "" || len(label) > 63 {
-			return name, fmt.Errorf("each label must have 1 to 63 bytes, not %d", len(label))
+			return name, fmt.Errorf("each label must be 1 to 63 bytes long, not %d", len(label))
 		}
 	}
 	return name, nil

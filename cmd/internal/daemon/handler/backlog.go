@@ -17,7 +17,7 @@ func (h *Handlers) AwaitUserEvents(ctx context.Context) {
 	h.forwarder.flush() // the last step of a leave delivers the coalesced events
 	n, changed := h.backlog(since)
 	if n > 0 {
-		h.log.Printf(journal.Info, component, "Running scripts for queued user events before the exit: %d", n)
+		h.log.Printf(journal.Info, component, "Running scripts for queued user events before exiting: %d", n)
 	}
 	for ; n > 0; n, changed = h.backlog(since) {
 		select {

@@ -74,7 +74,7 @@ func TestCloseReportsEventsBehindAStuckScript(t *testing.T) {
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		w.Close(ended)
-		w.wantLog("Script 'stuck' was not run for 2 more events: the agent ends")
+		w.wantLog("Script 'stuck' was not run for 2 more events: the agent is shutting down")
 		w.wantStats(map[string]uint64{"handler_events_dropped": 2})
 	})
 }

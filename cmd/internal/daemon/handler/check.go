@@ -28,7 +28,7 @@ const (
 	// anyKind is a regular expression for the first part of a filter.
 	anyKind = `(user|query|run|release|member-(join|leave|failed|update|reap|\*))`
 
-	wantFilter = "a filter begins with user:, query:, run: or release:, in lower case and without a space"
+	wantFilter = "a filter starts with user:, query:, run: or release:, in lower case and without spaces"
 	wantForm   = "write FILTER=SCRIPT, as in user:NAME=SCRIPT"
 )
 
@@ -70,7 +70,7 @@ func (h Handler) Check() error {
 	for _, e := range h.entries {
 		_, name, _ := strings.Cut(e.text, ":")
 		if mistake := nameMistake(name); mistake != "" {
-			return fmt.Errorf("event handler for '%s' needs an event with exactly the name in its filter, which %s",
+			return fmt.Errorf("event handler for '%s' only matches events with the exact name in its filter, which %s",
 				plainStart().FindString(e.text), mistake)
 		}
 	}
@@ -91,7 +91,7 @@ func nameMistake(name string) string {
 	case strings.HasSuffix(name, "*"):
 		return "ends with *; list each name, or omit the name to match all"
 	case addrlist.IsTemplate(name):
-		return "contains a variable that was not replaced; write its value"
+		return "contains an unexpanded variable; use its value instead"
 	case strings.IndexAny(name, addrlist.Quotes) == 0:
 		return "begins with a quotation mark; remove the quotation marks"
 	}
@@ -110,9 +110,9 @@ func scriptMistake(script string) string {
 	case strings.HasPrefix(first, "="):
 		return "the script begins with =; " + wantForm
 	case filterAsProgram().MatchString(script) && !isProgram(strings.Trim(first, `'"`)):
-		return "the shell takes this filter for a program; " + wantForm
+		return "the shell would treat this filter as a program; " + wantForm
 	case onlyAssignment().MatchString(script):
-		return "the text before = is not a filter, and the script starts no program; " + wantForm
+		return "the text before = is not a filter, and the script does not run a program; " + wantForm
 	}
 	// After a character of the shell, the rest of the word may be a text or a comment.
 	program := first
@@ -121,9 +121,9 @@ func scriptMistake(script string) string {
 	}
 	switch {
 	case furtherFilter().MatchString(program):
-		return "it contains another handler; give each its own flag or list element"
+		return "it contains another handler; put each in its own flag or list element"
 	case runtime.GOOS != "windows" && strings.ContainsAny(program, "\r\u00A0\u200B\uFEFF") && !isProgram(program):
-		return "the name of the program has an invisible character, such as a Windows line end; remove it"
+		return "the program name contains an invisible character, such as a Windows line ending; remove it"
 	}
 	return ""
 }
@@ -157,9 +157,9 @@ func checkScript(script, label string) error {
 	}
 	switch {
 	case isQuotedCommand(script):
-		return cannotRun(label, errors.New("the quotation marks make the arguments a part of the program's name; remove them"))
+		return cannotRun(label, errors.New("the quotation marks make the arguments part of the program name; remove them"))
 	case strings.ContainsAny(script, "'\"`(){}<>|&;") && hasSyntaxError(script):
-		return cannotRun(label, errors.New("/bin/sh finds a syntax error in the script; check its quotation marks, and run syntax of bash with bash -c"))
+		return cannotRun(label, errors.New("/bin/sh reports a syntax error in the script; check its quoting, and use bash -c for bash syntax"))
 	}
 	return nil
 }

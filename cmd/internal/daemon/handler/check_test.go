@@ -65,7 +65,7 @@ func TestCheckExplainsWhyScriptCannotRun(t *testing.T) {
 		"./env.sh":       "its interpreter no-python is not in PATH",
 		"./found.sh":     "",
 		"./text.sh":      "",
-		"Run:a=x":        "a filter begins with user:, query:, run: or release:, in lower case and without a space",
+		"Run:a=x":        "a filter starts with user:, query:, run: or release:, in lower case and without spaces",
 		"a:b --env=x":    "",
 		"URL=http://h?=": "",
 		"./marked.sh":    "the file begins with a byte order mark; save it as UTF-8 without one",

@@ -120,7 +120,7 @@ func (s *slot) Run(stop context.Context) runhost.Exit {
 	h, script, o := s.h, s.queue.handler.Script, s.options
 	j := s.begin()
 	if j == nil {
-		return runhost.Exit{Failure: "cannot start: the agent ends", Status: -1}
+		return runhost.Exit{Failure: "cannot start: the agent is shutting down", Status: -1}
 	}
 	defer h.runs.Done()
 	stoppable, end := context.WithCancelCause(h.ctx)
@@ -215,7 +215,7 @@ func describeFailure(out runResult, o *Options) (text string, status int) {
 	case errTimeout:
 		return "killed after handler_timeout of " + runhost.FormatDuration(o.Timeout), -1
 	case context.Canceled:
-		return "killed because the agent ends", -1
+		return "killed because the agent is shutting down", -1
 	}
 	if out.cause != nil {
 		return out.cause.Error(), -1

@@ -262,7 +262,7 @@ func TestInvalidSignedHandlers(t *testing.T) {
 	const name, only = "run: needs a name of 1 to 64 letters, digits, dots, dashes or underscores", "run:a must be the only handler with this name"
 	for specs, want := range map[string]string{
 		"run=x": name, "run:=x": name, "run:a*=x": name, "run:a b=x": name, "run:" + strings.Repeat("a", 65) + "=x": name,
-		"run:a,member-join=x": "run:a cannot share a handler with filters that need no signature",
+		"run:a,member-join=x": "run:a cannot share a handler with filters that do not require a signature",
 		"*,run:a=x":           "run:a cannot share", "run:a,=x": "run:a cannot share",
 		"run:a=x;query:a=y": only, "member-join,user:a=y;run:a=x": only, "run:a=x;run:a=y": only, "run:a,run:a=x": only,
 	} {

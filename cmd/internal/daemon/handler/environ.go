@@ -82,7 +82,7 @@ type environ struct{ env, notes []string }
 
 func (b *environ) add(name, value string) {
 	if strings.ContainsRune(value, 0) {
-		b.notes = append(b.notes, fmt.Sprintf("%s holds a NUL, which environment variables cannot: passed on as \\x00", name))
+		b.notes = append(b.notes, fmt.Sprintf("%s contains a NUL, which is not allowed in environment variables; passing it as \\x00", name))
 		value = strings.ReplaceAll(value, "\x00", `\x00`)
 	}
 	b.env = append(b.env, name+"="+value)
@@ -100,7 +100,7 @@ func (b *environ) addTags(tags map[string]string) {
 	for _, tag := range slices.Sorted(maps.Keys(tags)) {
 		name := variable(tag)
 		if first, taken := last[name]; taken {
-			b.notes = append(b.notes, fmt.Sprintf("the tags %q and %q are both %s, which is that of %q", first, tag, name, tag))
+			b.notes = append(b.notes, fmt.Sprintf("the tags %q and %q both map to %s; using the value of %q", first, tag, name, tag))
 		}
 		last[name] = tag
 	}

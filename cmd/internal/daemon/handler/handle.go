@@ -129,10 +129,10 @@ func (h *Handlers) logOutput(script, kind string, out runResult) {
 // logHeldOutput logs that a background process holds the output of script. If a response may lack
 // some of it, the first line is a warning. Later ones are not, because a daemon causes them too.
 func (h *Handlers) logHeldOutput(script string, responds bool) {
-	const format = "Script '%s' left a process in the background that holds its output"
+	const format = "Script '%s' left a background process that is holding its output open"
 	if responds {
 		if _, again := h.heldOutput.LoadOrStore(script, true); !again {
-			h.log.Printf(journal.Warn, component, format+"; responses omit what it prints later. "+
+			h.log.Printf(journal.Warn, component, format+"; responses will not include its later output. "+
 				"End the script with wait, or redirect the output if the process is a daemon", script)
 			return
 		}
@@ -150,7 +150,7 @@ func (h *Handlers) onFailure(script string, out runResult, o *Options) {
 		h.log.Printf(journal.Warn, component, "Script '%s' was killed: it ran longer than the handler timeout of %v", script, o.Timeout)
 	case context.Canceled:
 		h.counters.killedAtExit.Add(1)
-		h.log.Printf(journal.Warn, component, "Script '%s' was killed: the agent ends", script)
+		h.log.Printf(journal.Warn, component, "Script '%s' was killed: the agent is shutting down", script)
 	}
 }
 
@@ -169,7 +169,7 @@ func (h *Handlers) onDropped(script string, queued int, n, total uint64) {
 // onNotRun logs and counts n events for which script did not run before the agent ended.
 func (h *Handlers) onNotRun(script string, n int) {
 	h.counters.dropped.Add(uint64(n))
-	h.log.Printf(journal.Warn, component, "Script '%s' was not run for %d more events: the agent ends", script, n)
+	h.log.Printf(journal.Warn, component, "Script '%s' was not run for %d more events: the agent is shutting down", script, n)
 }
 
 // escapeControl returns text with escaped control characters, except newline and tab, and escaped

@@ -211,7 +211,7 @@ func (h *Handlers) Detach() {
 	h.dropWaiting()
 	for _, q := range slices.Concat(h.removedQueues, h.queues) {
 		if len(q.begun) > 0 {
-			h.log.Printf(journal.Info, component, "Script '%s' continues without the agent", q.handler.Script)
+			h.log.Printf(journal.Info, component, "Script '%s' will keep running after the agent exits", q.handler.Script)
 		}
 	}
 	h.shell.detach()

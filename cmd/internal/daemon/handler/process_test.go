@@ -94,8 +94,8 @@ func TestHungIndependentHandlerDelaysNoOther(t *testing.T) {
 			strings.Contains(w.logText(), "[WARN] agent: Script 'sleep 1000' slow, execution exceeding 1s")
 	})
 	w.closeNow()
-	w.wantLog("[ERR] agent: Error invoking script 'sleep 1000': signal: terminated", "[WARN] agent: Script 'sleep 1000' was killed: the agent ends",
-		"[WARN] agent: Script 'sleep 1000' was not run for 2 more events: the agent ends")
+	w.wantLog("[ERR] agent: Error invoking script 'sleep 1000': signal: terminated", "[WARN] agent: Script 'sleep 1000' was killed: the agent is shutting down",
+		"[WARN] agent: Script 'sleep 1000' was not run for 2 more events: the agent is shutting down")
 	w.wantStats(map[string]uint64{"handler_events_dropped": 2, "handler_runs_failed": 1, "handler_runs_cut_off": 1})
 }
 
@@ -182,7 +182,7 @@ func TestBackgroundProcessDoesNotBlockHandler(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = syscall.Kill(child, syscall.SIGKILL) }()
-	w.waitForLog("left a process in the background that holds its output")
+	w.waitForLog("left a background process that is holding its output open")
 	open()
 	testutil.Eventually(t, "the child that writes has come to its end", func() bool {
 		_, err := os.Stat("ended")
@@ -198,7 +198,7 @@ func TestResponseWithoutBackgroundOutputCausesOneWarning(t *testing.T) {
 	w := start(t, Options{}, "("+wait+"; echo late) & echo early")
 	for _, level := range []string{"[WARN]", "[DEBUG]"} {
 		w.Handle(eventbus.Event{Type: eventbus.Query, Name: "q", Deadline: time.Now().Add(time.Second)})
-		if line := w.waitForLog("left a process in the background"); !strings.HasPrefix(line, level) {
+		if line := w.waitForLog("left a background process"); !strings.HasPrefix(line, level) {
 			t.Errorf("got %q, want %s", line, level)
 		}
 	}
@@ -316,7 +316,7 @@ func TestScriptRunsForNamesWithControlCharacters(t *testing.T) {
 	w := start(t, Options{}, `printf '%s|' "$SERF_USER_EVENT"; cat`)
 	w.Handle(eventbus.Event{Type: eventbus.User, Name: "a\x00b\x1b", LTime: 1, Payload: []byte("c\x00d\a")})
 	w.closeAndWait()
-	w.wantLog(`[WARN] agent: Event 'user': SERF_USER_EVENT holds a NUL, which environment variables cannot: passed on as \x00`,
+	w.wantLog(`[WARN] agent: Event 'user': SERF_USER_EVENT contains a NUL, which is not allowed in environment variables; passing it as \x00`,
 		`[DEBUG] agent: Event 'user' script output: a\x00b\x1b|c\x00d\x07`)
 	w.wantStats(map[string]uint64{"handler_values_replaced": 1})
 }

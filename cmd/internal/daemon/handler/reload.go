@@ -107,7 +107,7 @@ func (h *Handlers) waitFor(q, old *queue) {
 		hasScripts := r.running > 0 || (len(r.waiting) > 0 && r.waiting[0].keepsHandlers)
 		if hasScripts && !slices.Contains(q.predecessors, r) {
 			q.predecessors = append(q.predecessors, r)
-			h.log.Printf(journal.Info, component, "Script '%s' takes over the waiting events of '%s' when that script has ended",
+			h.log.Printf(journal.Info, component, "Script '%s' will take over the events queued for '%s' once that script finishes",
 				q.handler.Script, r.handler.Script)
 		}
 	}

@@ -270,8 +270,8 @@ func TestEachHandlerThatTakesEventsWaitsForTheOldScript(t *testing.T) {
 		s.wantStarts(time.Hour)
 		s.kill()
 		s.wantStarts(time.Minute, "timeout x 1 2", "audit 2", "timeout x 1 3", "audit 3")
-		s.wantLog("[INFO] agent: Script 'timeout x 1' takes over the waiting events of 'x 1' when that script has ended",
-			"[INFO] agent: Script 'audit' takes over the waiting events of 'x 1' when that script has ended")
+		s.wantLog("[INFO] agent: Script 'timeout x 1' will take over the events queued for 'x 1' once that script finishes",
+			"[INFO] agent: Script 'audit' will take over the events queued for 'x 1' once that script finishes")
 	})
 }
 

@@ -66,7 +66,7 @@ func (h *Handlers) planRepeat(j *job, failed bool) {
 	}
 	e.Members = slices.Clone(e.Members) // other handlers share the slice
 	q.postponed = append(q.postponed, e)
-	h.log.Printf(journal.Info, component, "Script '%s' failed during a doubtful view, and waits for its end", q.handler.Script)
+	h.log.Printf(journal.Info, component, "Script '%s' failed while the view was doubtful; it will run again once the view recovers", q.handler.Script)
 	if h.doubtTimer == nil {
 		h.doubtTimer = time.AfterFunc(doubtInterval, h.repeatAfterDoubt)
 	}
@@ -89,7 +89,7 @@ func (h *Handlers) repeatAfterDoubt() {
 		for _, e := range q.postponed {
 			e.Members = stillTrue(e, view.View)
 			if len(e.Members) > 0 {
-				h.log.Printf(journal.Info, component, "Script '%s' runs again for %v: the view is no longer doubtful", q.handler.Script, e.Type)
+				h.log.Printf(journal.Info, component, "Script '%s' is running again for %v: the view is no longer doubtful", q.handler.Script, e.Type)
 				h.enqueue(q, h.arrive(e), nil)
 			}
 		}

@@ -28,9 +28,9 @@ func (h *Handlers) respondWithOutput(script string, j *job, output *tail, o *Opt
 	hint := ""
 	switch {
 	case errors.Is(err, eventbus.ErrResponded):
-		hint = fmt.Sprintf(" (another one was before script '%s')", script)
+		hint = fmt.Sprintf(" (another response was sent before script '%s' responded)", script)
 	case errors.Is(err, eventbus.ErrTooLarge) && !o.AnswerTruncate:
-		hint = fmt.Sprintf(" (%d bytes from script '%s'%s; handler_answer_truncate sends the end of them)",
+		hint = fmt.Sprintf(" (%d bytes from script '%s'%s; set handler_answer_truncate to send only the end)",
 			output.total, script, headerNote(err, output.total))
 	}
 	// HashiCorp Serf logs "key query" for every query, and scripts match this text.
@@ -96,7 +96,7 @@ func truncateStart(kept []byte, total int64, room int) []byte {
 
 // tooLargeText returns the response that replaces an output of total bytes.
 func tooLargeText(total int64) []byte {
-	return fmt.Appendf(nil, "[no answer: %d bytes are too many]\n", total)
+	return fmt.Appendf(nil, "[response too large: %d bytes]\n", total)
 }
 
 func omittedText(n int64) []byte { return fmt.Appendf(nil, "[%d bytes left out]\n", n) }

@@ -51,7 +51,7 @@ func TestFirstHandlerWithOutputResponds(t *testing.T) {
 	}
 	w.wantLog("[DEBUG] agent: Event 'query' script output: ", "[DEBUG] agent: Event 'query' script output: first",
 		"[DEBUG] agent: Event 'query' script output: second",
-		"[WARN] agent: Failed to respond to query 'query: uptime': failed to respond to key query: response already sent (another one was before script 'echo second')")
+		"[WARN] agent: Failed to respond to query 'query: uptime': failed to respond to key query: response already sent (another response was sent before script 'echo second' responded)")
 	w.wantStats(map[string]uint64{"handler_answers_failed": 1, "handler_runs_failed": 1})
 }
 
@@ -94,12 +94,12 @@ func TestLargeResponseIsReplacedOrTruncated(t *testing.T) {
 		want, log     string
 	}{
 		{"fits", "echo x", 100, false, "x\n", ""},
-		{"too large", "seq 1 50", 100, false, "[no answer: 141 bytes are too many]\n", " (141 bytes from script '/bin/sh'; handler_answer_truncate sends the end of them)"},
+		{"too large", "seq 1 50", 100, false, "[response too large: 141 bytes]\n", " (141 bytes from script '/bin/sh'; set handler_answer_truncate to send only the end)"},
 		{"cut", "seq 1 50", 100, true, "[82 bytes left out]\n1\n32\n33\n34\n35\n36\n37\n38\n39\n40\n41\n42\n43\n44\n45\n46\n47\n48\n49\n50\n", ""},
 		{"no room for any", "seq 1 50", 21, true, "", ""},
-		{"too large with its header", "seq 1 30", 100, false, "[no answer: 81 bytes are too many]\n", "(81 bytes from script '/bin/sh' plus a header of 20 bytes; "},
-		{"exactly the limit", "yes | head -c 65536", 1 << 16, false, "[no answer: 65536 bytes are too many]\n", "(65536 bytes from script '/bin/sh' plus a header of 20 bytes; "},
-		{"more than is kept", "yes 123 | head -c 70000", 1 << 20, false, "[no answer: 70000 bytes are too many]\n", "response exceeds limit of 65536 bytes (70000 bytes"},
+		{"too large with its header", "seq 1 30", 100, false, "[response too large: 81 bytes]\n", "(81 bytes from script '/bin/sh' plus a header of 20 bytes; "},
+		{"exactly the limit", "yes | head -c 65536", 1 << 16, false, "[response too large: 65536 bytes]\n", "(65536 bytes from script '/bin/sh' plus a header of 20 bytes; "},
+		{"more than is kept", "yes 123 | head -c 70000", 1 << 20, false, "[response too large: 70000 bytes]\n", "response exceeds limit of 65536 bytes (70000 bytes"},
 	} {
 		w := start(t, Options{AnswerTruncate: tt.truncate}, "/bin/sh")
 		w.respondErr = limitResponses(tt.limit)
@@ -108,7 +108,7 @@ func TestLargeResponseIsReplacedOrTruncated(t *testing.T) {
 		if got := w.response(); got != tt.want {
 			t.Errorf("%s: answer %q, want %q", tt.name, got, tt.want)
 		}
-		warned := tt.want == "" || strings.HasPrefix(tt.want, "[no answer: ")
+		warned := tt.want == "" || strings.HasPrefix(tt.want, "[response too large: ")
 		if log := w.logText(); !strings.Contains(log, tt.log) || strings.Contains(log, warn) != warned {
 			t.Errorf("%s: log\n%s", tt.name, log)
 		}
@@ -141,7 +141,7 @@ func TestQueryNameCannotForgeLogLines(t *testing.T) {
 	w := start(t, Options{}, "echo up", "echo up")
 	w.sendQuery("a\nb", "")
 	w.closeAndWait()
-	w.wantLog(`[WARN] agent: Failed to respond to query 'query: "a\nb"': failed to respond to key query: response already sent (another one was before script 'echo up')`)
+	w.wantLog(`[WARN] agent: Failed to respond to query 'query: "a\nb"': failed to respond to key query: response already sent (another response was sent before script 'echo up' responded)`)
 }
 
 func TestRejectedResponseIsLoggedLikeHashiCorpSerf(t *testing.T) {
@@ -154,7 +154,7 @@ func TestRejectedResponseIsLoggedLikeHashiCorpSerf(t *testing.T) {
 			"[WARN] agent: Failed to respond to query 'query: up': failed to respond to key query: response is past the deadline"},
 		{"head -c 70000 /dev/zero", nil,
 			"[WARN] agent: Failed to respond to query 'query: up': failed to respond to key query: response exceeds limit of 65536 bytes" +
-				" (70000 bytes from script 'head -c 70000 /dev/zero'; handler_answer_truncate sends the end of them)"},
+				" (70000 bytes from script 'head -c 70000 /dev/zero'; set handler_answer_truncate to send only the end)"},
 	} {
 		w := start(t, Options{}, tt.script)
 		w.respondErr = func([]byte) error { return tt.err }

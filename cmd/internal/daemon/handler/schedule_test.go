@@ -123,7 +123,7 @@ func TestHungHandlerDelaysOthersOnce(t *testing.T) {
 			"2m0s c 1s begins", "2m1s c 1s ends")
 		w.wantLog("[WARN] agent: Script 'never' still running after 1m0s, no longer waiting for it")
 		w.closeNow()
-		w.wantLog("[WARN] agent: Script 'never' was not run for 2 more events: the agent ends")
+		w.wantLog("[WARN] agent: Script 'never' was not run for 2 more events: the agent is shutting down")
 	})
 }
 

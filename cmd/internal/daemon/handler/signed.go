@@ -39,7 +39,7 @@ func parseSigned(filters, script string) (Handler, error) {
 	h := Handler{Script: script}
 	for element := range strings.SplitSeq(filters, ",") {
 		if !isSignedFilter(element) {
-			return Handler{}, fmt.Errorf("%s cannot share a handler with filters that need no signature", firstSigned(filters))
+			return Handler{}, fmt.Errorf("%s cannot share a handler with filters that do not require a signature", firstSigned(filters))
 		}
 		_, name, _ := strings.Cut(element, ":")
 		if !isSignedName(name) {

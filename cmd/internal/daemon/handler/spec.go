@@ -26,8 +26,8 @@ type entry struct {
 
 // errHint follows the errors of ParseAll.
 var errHint = errors.New("hint: filters are member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, " +
-	"query, query:NAME, run:NAME, release:SERVICE, value:NAME and *, separated by commas without blanks; a script that holds '=' and is for all events is written " +
-	"'*=SCRIPT'")
+	"query, query:NAME, run:NAME, release:SERVICE, value:NAME and *, separated by commas without spaces; to run a script that contains '=' for all events, " +
+	"write '*=SCRIPT'")
 
 // ParseAll parses all texts. The error has a line for each fault. With an error, no handlers are
 // returned.
@@ -57,7 +57,7 @@ const badFiltersMax = 8
 // means "*". The error has a line for each invalid filter, up to badFiltersMax.
 func parse(text string) (Handler, error) {
 	if strings.ContainsRune(text, 0) {
-		return Handler{}, fmt.Errorf("event handler %q holds a NUL character, which no command line can", text)
+		return Handler{}, fmt.Errorf("event handler %q contains a NUL character, which is not allowed in a command line", text)
 	}
 	filters, script, found := strings.Cut(text, "=")
 	if found && !isScript(filters) && slices.ContainsFunc(strings.Split(filters, ","), isReleaseFilter) {

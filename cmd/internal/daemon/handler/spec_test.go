@@ -65,7 +65,7 @@ func TestErrorNamesAllInvalidFilters(t *testing.T) {
 		{[]string{"member-join:x=y"}, []string{invalid + "'member-join:x' invoking 'y'"}},
 		{[]string{"user,=x"}, []string{invalid + "'' invoking 'x'"}},
 		{[]string{"a,b=x", "user=fine", "c=y"}, []string{invalid + "'a' invoking 'x'", invalid + "'b' invoking 'x'", invalid + "'c' invoking 'y'"}},
-		{[]string{"x\x00y"}, []string{`event handler "x\x00y" holds a NUL character, which no command line can`}},
+		{[]string{"x\x00y"}, []string{`event handler "x\x00y" contains a NUL character, which is not allowed in a command line`}},
 	} {
 		handlers, err := ParseAll(tt.texts)
 		want := strings.Join(append(tt.want, errHint.Error()), "\n")

@@ -27,7 +27,7 @@ func (h *Handlers) start(ctx context.Context, r runRequest) runResult {
 		if !isShortage(out.err) || !time.Now().Before(end) {
 			return out
 		}
-		h.log.PrintfLimited("handler start", journal.Warn, component, "Script '%s' cannot be started, trying again: %v", r.script, out.err)
+		h.log.PrintfLimited("handler start", journal.Warn, component, "Script '%s' could not be started, retrying: %v", r.script, out.err)
 		if ended(ctx.Done(), pause) {
 			return out
 		}

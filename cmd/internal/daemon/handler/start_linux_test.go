@@ -18,7 +18,7 @@ func TestStartIsRetriedWithoutDescriptors(t *testing.T) {
 	restore := testutil.ExhaustDescriptors(t)
 	defer restore()
 	w.sendUserEvents("one", "two")
-	w.waitForLog("[WARN] agent: Script 'echo $SERF_USER_EVENT' cannot be started, trying again: ")
+	w.waitForLog("[WARN] agent: Script 'echo $SERF_USER_EVENT' could not be started, retrying: ")
 	restore()
 	w.closeAndWait()
 	w.wantLog("[DEBUG] agent: Event 'user' script output: one", "[DEBUG] agent: Event 'user' script output: two")

@@ -78,6 +78,6 @@ func (h *Handlers) noteResult(j *job, out runResult) {
 	case errTimeout:
 		s.LastError = "killed by the handler timeout"
 	case context.Canceled:
-		s.LastError = "killed because the agent exits"
+		s.LastError = "killed because the agent is shutting down"
 	}
 }

@@ -85,10 +85,10 @@ func (d *disk) load(formerName string, isClone bool) (_ valuetable.Table, found 
 	switch {
 	case err != nil:
 		d.damaged = d.setAside()
-		d.log.Printf(journal.Err, component, "Ignoring a damaged file, which is kept as %q: %v", d.damaged, err)
+		d.log.Printf(journal.Err, component, "Ignoring a damaged file, saved as %q: %v", d.damaged, err)
 	case isClone || !isOfMember:
 		// An image that was made in staging must not bring its values to production.
-		d.log.Printf(journal.Warn, component, "Ignoring the file of member %q, which is kept as %q", node, d.setAside())
+		d.log.Printf(journal.Warn, component, "Ignoring a file that belongs to member %q, saved as %q", node, d.setAside())
 	default:
 		return t, true
 	}
@@ -97,7 +97,7 @@ func (d *disk) load(formerName string, isClone bool) (_ valuetable.Table, found 
 
 // readOwn returns the content of a file in this format, or what a crash has left of it.
 func readOwn(path string) ([]byte, error) {
-	errForeign := fmt.Errorf("%q is not a values file of this version of serf", path)
+	errForeign := fmt.Errorf("%q is not a values file for this version of serf", path)
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, errForeign // opening a pipe would block
 	}
@@ -148,7 +148,7 @@ func (d *disk) setAside() string {
 }
 
 func (d *disk) block(cause error) {
-	d.blocked = fmt.Errorf("%w; move the file away, and restart the agent", cause)
+	d.blocked = fmt.Errorf("%w; move the file aside and restart the agent", cause)
 	d.log.Printf(journal.Err, component, "Cannot save the values: %v", d.blocked)
 }
 

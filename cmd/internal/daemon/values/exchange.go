@@ -73,7 +73,7 @@ func (s *Store) merge(m message) {
 func (s *Store) reply(ctx context.Context, request runlink.Request) []byte {
 	q, err := decodeMessage(request.Body)
 	if err != nil {
-		s.log.PrintfLimited("values request", journal.Warn, component, "Rejecting an invalid request of member %q: %v", request.Origin.Name, err)
+		s.log.PrintfLimited("values request", journal.Warn, component, "Rejecting an invalid request from member %q: %v", request.Origin.Name, err)
 	}
 	if err != nil || string(q.To) != s.agent.Name() {
 		return nil

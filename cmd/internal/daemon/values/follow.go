@@ -66,7 +66,7 @@ func (s *Store) catchUp(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case !found.Load() && silent > replies.Load():
-		return errors.New("other members do not respond; run serf doctor")
+		return errors.New("other members are not responding; run serf doctor")
 	case len(members) > 0:
 		s.setCurrent()
 	default:

@@ -152,7 +152,7 @@ func (s *Store) update(change func(valuetable.Table) (valuetable.Table, error)) 
 	close(old.replaced)
 	s.disk.save()
 	for _, name := range valuetable.Changed(old.table, t) {
-		s.log.Printf(journal.Info, component, "Value %s is now %q, by member %q", name, t.Entries[name].Text, t.Entries[name].By)
+		s.log.Printf(journal.Info, component, "Value %s is now %q, set by member %q", name, t.Entries[name].Text, t.Entries[name].By)
 	}
 	s.applyScripts()
 	return nil
@@ -185,7 +185,7 @@ func (s *Store) Read(ctx context.Context) (_ map[string]valuetable.Value, change
 		s.current.await(ctx, joinedWait)
 	}
 	if !s.usable.isSet() {
-		return nil, nil, errors.New("this agent has not received the values of its cluster yet; run serf doctor")
+		return nil, nil, errors.New("this agent has not received the cluster's values yet; run serf doctor")
 	}
 	now := s.state.Load()
 	return now.values, now.replaced, nil
