@@ -98,7 +98,7 @@ func (h hosts) checkEncoding(output []byte, names []string) error {
 	for line := range bytes.Lines(file.Text(output)) {
 		number++
 		if !utf8.Valid(line) {
-			return fmt.Errorf("line %d of its output is not valid in UTF-8, and may name %s; let it print UTF-8",
+			return fmt.Errorf("line %d of its output is not valid UTF-8 and may refer to %s; make it print UTF-8",
 				number, display.Printable(names[i]))
 		}
 	}

@@ -83,7 +83,7 @@ func TestNamesThatThePastedScriptKeepsAreKept(t *testing.T) {
 }
 
 func TestHostIsNotPrunedBecauseOfAnEncoding(t *testing.T) {
-	const want = "list-hosts: line 7 of its output is not valid in UTF-8, and may name büro; let it print UTF-8"
+	const want = "list-hosts: line 7 of its output is not valid UTF-8 and may refer to büro; make it print UTF-8"
 	for _, status := range []string{"failed", "alive"} {
 		s := newSite()
 		s.hosts += "b\xfcro\n"

@@ -28,7 +28,7 @@ func RunProgram(ctx context.Context, name string, timeout time.Duration, stderr 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout,
-		fmt.Errorf("it has not finished within %v; check that it waits for no input, and reaches the provider", timeout))
+		fmt.Errorf("it timed out after %v; check that it is not waiting for input and can reach the provider", timeout))
 	defer cancel()
 	cmd := exec.Command(name)
 	cmd.Stderr, cmd.WaitDelay, cmd.SysProcAttr = stderr, exitDelay, ownGroup()
@@ -47,7 +47,7 @@ func RunProgram(ctx context.Context, name string, timeout time.Duration, stderr 
 		var readErr error
 		output, readErr = io.ReadAll(io.LimitReader(stdout, outputBytesMax+1))
 		if len(output) > outputBytesMax {
-			stop(fmt.Errorf("it has printed more than %d MiB; let it print only the names", outputBytesMax>>20))
+			stop(fmt.Errorf("it printed more than %d MiB; make it print only the names", outputBytesMax>>20))
 		}
 		waitErr := cmd.Wait()
 		if errors.Is(waitErr, exec.ErrWaitDelay) {
@@ -68,10 +68,10 @@ func RunProgram(ctx context.Context, name string, timeout time.Duration, stderr 
 		// This does not wait, because a process of another user or on a hung disk may stay.
 		kill(cmd.Process)
 		_ = stdout.Close()
-		return nil, fmt.Errorf("%s was ended: %w", name, context.Cause(ctx))
+		return nil, fmt.Errorf("%s was killed: %w", name, context.Cause(ctx))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s has failed: %w", name, err)
+		return nil, fmt.Errorf("%s failed: %w", name, err)
 	}
 	return output, nil
 }
@@ -80,9 +80,9 @@ func RunProgram(ctx context.Context, name string, timeout time.Duration, stderr 
 func startRemedy(err error) string {
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
-		return "; give its path, and put a command with arguments into a script"
+		return "; give its path, and wrap any command that needs arguments in a script"
 	case errors.Is(err, syscall.ENOEXEC):
-		return "; begin a script with a line such as #!/bin/sh"
+		return "; a script must start with a line such as #!/bin/sh"
 	}
 	return ""
 }

@@ -28,10 +28,10 @@ func TestOnlyCompleteOutputIsReturned(t *testing.T) {
 	for name, tt := range map[string]struct{ text, stdout, stderr, failure string }{
 		"success":            {text: sh + "echo a; echo note >&2; cat", stdout: "a\n", stderr: "note\n"},
 		"background process": {text: sh + "echo a; (sleep 0.1; echo b) 2>&- &", stdout: "a\nb\n"},
-		"failure":            {text: sh + "echo a; echo denied >&2; exit 3", stderr: "denied\n", failure: "list-hosts has failed: exit status 3"},
-		"signal":             {text: sh + "echo a; kill -9 $$", failure: "list-hosts has failed: signal: killed"},
-		"endless output":     {text: sh + "exec yes 2>&-", failure: "list-hosts was ended: it has printed more than 16 MiB"},
-		"no interpreter":     {text: "echo a", failure: "begin a script with a line such as #!/bin/sh"},
+		"failure":            {text: sh + "echo a; echo denied >&2; exit 3", stderr: "denied\n", failure: "list-hosts failed: exit status 3"},
+		"signal":             {text: sh + "echo a; kill -9 $$", failure: "list-hosts failed: signal: killed"},
+		"endless output":     {text: sh + "exec yes 2>&-", failure: "list-hosts was killed: it printed more than 16 MiB"},
+		"no interpreter":     {text: "echo a", failure: "a script must start with a line such as #!/bin/sh"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// A pipe would be read for only exitDelay after the exit, which a busy machine can miss.
@@ -54,7 +54,7 @@ func TestHungProgramIsEnded(t *testing.T) {
 	// With its trap, the program exits with 0 after a part of its list.
 	program := writeProgram(t, "#!/bin/sh\ntrap 'exit 0' TERM; echo a; sleep 600 & wait")
 	stdout, err := RunProgram(t.Context(), program, 50*time.Millisecond, io.Discard)
-	if stdout != nil || err == nil || !strings.Contains(err.Error(), "has not finished within 50ms") {
+	if stdout != nil || err == nil || !strings.Contains(err.Error(), "timed out after 50ms") {
 		t.Errorf("got %q and %v", stdout, err)
 	}
 }

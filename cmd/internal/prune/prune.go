@@ -71,7 +71,7 @@ func (s Search) Gone(ctx context.Context) ([]string, error) {
 	}
 	if omitted := hosts.unconfirmed(before.alive); len(omitted) > 0 {
 		// The output may be one page of a longer list, or have other names than the members.
-		return nil, fmt.Errorf("%s omits alive members: %s; let it print their names too, or select only the other members with -tag",
+		return nil, fmt.Errorf("%s omits alive members: %s; make it print their names too, or select only the other members with -tag",
 			display.Printable(s.Program), display.Printable(display.First(omitted, namedMax, ", ")))
 	}
 	gone := slices.DeleteFunc(before.departed, hosts.mayExist)
@@ -124,7 +124,7 @@ func (s Search) survey(ctx context.Context, which serviceSet, lost []string) (re
 	}
 	selected := slices.DeleteFunc(slices.Clone(members), func(m wire.Member) bool { return !s.Selects(m.Tags) })
 	if !slices.ContainsFunc(selected, func(m wire.Member) bool { return m.Status == statusAlive }) {
-		return result, errors.New("no alive member matches -tag, so the list of hosts cannot be verified; select a permanent host too")
+		return result, errors.New("no alive member matches -tag, so the list of hosts cannot be verified; include a permanent host in the filter")
 	}
 	listed := make(map[string]string)
 	for _, m := range members {
@@ -141,7 +141,7 @@ func (s Search) survey(ctx context.Context, which serviceSet, lost []string) (re
 		}
 		overview, err := s.Overview(ctx, service, members)
 		if err != nil {
-			return result, fmt.Errorf("ask the servers of %s: %w", display.Printable(service), err)
+			return result, fmt.Errorf("query the servers of %s: %w", display.Printable(service), err)
 		}
 		if err := checkReplies(overview.Servers, listed, isReleased); err != nil {
 			return result, err

@@ -124,7 +124,7 @@ func (s *site) gone(ctx context.Context) ([]string, error) {
 func TestOnlyHostsThatAreGoneArePruned(t *testing.T) {
 	const (
 		release = "a release is in progress"
-		silent  = "web2 does not say whether a release of http is in progress"
+		silent  = "web2 did not report whether a release of http is in progress"
 		noReply = "no reply: HashiCorp Serf or an embedded member"
 	)
 	broken, both := errors.New("broken"), []string{"w2", "web3"}
@@ -156,7 +156,7 @@ func TestOnlyHostsThatAreGoneArePruned(t *testing.T) {
 
 		"members unknown":       {before: func(s *site) { s.membersErr = broken }, failure: "broken"},
 		"members unknown later": {during: func(s *site) { s.membersErr = broken }, failure: "broken"},
-		"releases unknown":      {before: func(s *site) { s.overviewErr = broken }, failure: "ask the servers of api: broken"},
+		"releases unknown":      {before: func(s *site) { s.overviewErr = broken }, failure: "query the servers of api: broken"},
 
 		"provider fails halfway":        {before: func(s *site) { s.hostsErr = broken }, failure: "broken"},
 		"provider fails on a good site": {before: func(s *site) { s.remove("web3", "web30", "w2"); s.hostsErr = broken }, failure: "broken"},

@@ -54,7 +54,7 @@ func checkReplies(servers []wire.ReleaseStatus, listed map[string]string, isRele
 		if s.State == string(wire.Unsupported) && !isReleased {
 			continue
 		}
-		return fmt.Errorf("%s does not say whether a release of %s is in progress (%s); if this lasts, check its agent",
+		return fmt.Errorf("%s did not report whether a release of %s is in progress (%s); if this persists, check its agent",
 			display.Printable(s.Member), display.Printable(s.Service), display.Printable(s.Error))
 	}
 	return nil

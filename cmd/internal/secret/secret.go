@@ -122,5 +122,5 @@ func Hint(message string) string {
 	if !strings.Contains(message, file.Redacted) {
 		return ""
 	}
-	return "pass the path of a file, not the secret itself; if it is a path, no such file exists, and writing it as ./NAME shows it"
+	return "pass the path of a file, not the secret itself; if you did pass a path, the file does not exist (write it as ./NAME to see it in the error)"
 }

@@ -49,7 +49,7 @@ func (p *pacer) noteUpdate(isSnapshot bool) (isDue bool) {
 // SignalError is a signal that ended the view.
 type SignalError struct{ Signal os.Signal }
 
-func (e SignalError) Error() string { return fmt.Sprintf("ended by signal: %v", e.Signal) }
+func (e SignalError) Error() string { return fmt.Sprintf("terminated by signal: %v", e.Signal) }
 
 // Screen shows the cluster on a terminal until the user quits or ctx ends. It returns a SignalError
 // if another signal than Ctrl-C ended it. It closes client.
