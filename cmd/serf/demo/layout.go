@@ -76,7 +76,7 @@ func (l layout) otherRemedy() string {
 	if l.network != "" {
 		return ""
 	}
-	return ", or run bin/demo with another -port"
+	return ", or run bin/demo with a different -port"
 }
 
 // addresses holds the IP address and the ports of a host.

@@ -41,7 +41,7 @@ func (s *site) startRenderer(ctx context.Context) error {
 	}
 	out, err := exec.CommandContext(ctx, s.binary, "tags", "-rpc-addr="+s.balancer().RPC, "-set=lists_http="+listFile).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("cannot set the tag of the load balancer: %w\n%s", err, out)
+		return fmt.Errorf("cannot set the load balancer's tag: %w\n%s", err, out)
 	}
 	return nil
 }
