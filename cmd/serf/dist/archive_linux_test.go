@@ -55,7 +55,7 @@ func TestScriptNamesWhatTheStoreSentInsteadOfAnArchive(t *testing.T) {
 	s.respond.Store(new(func(w http.ResponseWriter) { w.WriteHeader(http.StatusMovedPermanently) }))
 	s.wantFailure("http", "v1", "status 301 and no type")
 	s.publish(s.archive("g", "f", "e", "d", "c", "b"))
-	s.wantFailure("http", "v1", "has no index.php (its top level begins with: b c d e f);")
+	s.wantFailure("http", "v1", "does not contain index.php (its top level begins with: b c d e f);")
 
 	s.configure("http", localSettings)
 	s.sh("echo text >v1.tgz")
@@ -173,20 +173,20 @@ func TestCheckNeedsOnlyAProtectedFile(t *testing.T) {
 	s.check("", "want one file")
 	s.check("new.conf apps/http.conf", "want one file")
 	s.check("missing.conf", "cannot read missing.conf")
-	s.check("install-archive", "name a .conf file")
+	s.check("install-archive", "specify a .conf file")
 	s.sh("chmod g+w new.conf")
-	s.check("new.conf", "other users can write new.conf")
+	s.check("new.conf", "other users can write to new.conf")
 
 	s.configure("http", goodSettings)
 	s.check("apps/http.conf", "")
 	s.sh("chmod g+w apps")
-	s.check("apps/http.conf", "other users can write "+s.root+"/apps;")
+	s.check("apps/http.conf", "other users can write to "+s.root+"/apps;")
 }
 
 // In a trap, a bare "return" has the status of the failure, which would end the clean-up early.
 func TestFailedPrepareLeavesNoTemporaryFolder(t *testing.T) {
 	s := newServer(t)
 	s.configure("http", goodSettings+"PREPARE=false")
-	s.wantFailure("http", "v1", "the command PREPARE")
+	s.wantFailure("http", "v1", "the PREPARE command")
 	s.want("ls -A srv/releases", ".lock .service")
 }

@@ -54,7 +54,7 @@ func TestFixedArchiveOfACommittedVersionFails(t *testing.T) {
 			s := newServerWithBuild(t, "")
 			s.pack(fix.change)
 			s.kind = "same"
-			s.wantFailure("http", "v1", "the archive of v1 has changed since its release; give the new build a new name")
+			s.wantFailure("http", "v1", "the archive for v1 has changed since it was released; give the new build a new name")
 			s.want("test -e srv/current/upload; wc -l <restarts", "1")
 		})
 	}
@@ -69,7 +69,7 @@ func TestNewModesOrPrepareChangeOnlyAnUncommittedBuild(t *testing.T) {
 		change()
 		s.sh("touch srv/current/upload")
 		s.kind = "same"
-		s.wantNote("http", "v1", "a new PREPARE or new modes need a new name")
+		s.wantNote("http", "v1", "changes to PREPARE or file modes need a new name")
 		s.sh("test -e srv/current/upload")
 		s.kind = "new"
 		s.wantSilence("v1")
@@ -101,7 +101,7 @@ func TestScriptSaysThatItReusesAVersionInARunByHand(t *testing.T) {
 	s := newServerWithBuild(t, "")
 	s.pack("echo rebuilt >index.php")
 	s.kind = ""
-	s.wantNote("http", "v1", "reusing "+s.root+"/srv/releases/v1 as it is; a new build needs a new name")
+	s.wantNote("http", "v1", "reusing "+s.root+"/srv/releases/v1 as is; a new build needs a new name")
 	s.want("cat srv/current/index.php", "code")
 }
 
@@ -119,7 +119,7 @@ func TestOnlyAComparisonCanDoWithoutTheArchive(t *testing.T) {
 			s.wantFailure("http", "v1", message)
 			s.wantNote("http", "before-serf", message)
 			s.kind = "same"
-			s.wantNote("http", "v1", "as it is, without comparing it")
+			s.wantNote("http", "v1", "as is, without comparing it")
 			s.want("cat restarts", "fpm releases/v1 fpm releases/before-serf fpm releases/v1")
 		})
 	}
@@ -142,7 +142,7 @@ func TestComparisonGivesUpOnAHungDownload(t *testing.T) {
 	s.fake("curl", `PATH=${PATH#*:} exec curl $(echo "$@" | sed 's/--speed-time 10/--speed-time 1/')`)
 	s.kind = "same"
 	start := time.Now()
-	s.wantNote("http", "v1", "the download has timed out")
+	s.wantNote("http", "v1", "the download timed out")
 	if took := time.Since(start); took > 4*time.Minute {
 		t.Errorf("the script took %v, as for the download of a new version", took)
 	}

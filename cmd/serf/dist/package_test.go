@@ -25,7 +25,7 @@ func TestNewInstallation(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.run("dpkg --purge serf")
-	h.wants(h.run(install), "the agent starts when /etc/serf has a configuration")
+	h.wants(h.run(install), "the agent can start once /etc/serf contains a configuration")
 	h.run("! systemctl is-active serf")
 	// The port of the packaged agent is taken on all addresses.
 	h.run("systemd-run --quiet --unit=other serf agent -node=other -bind=127.0.0.2:7947 -rpc-addr=127.0.0.2")
@@ -170,7 +170,7 @@ func keepsLocalChanges(h *host) {
 	h.wants(h.run(state), "/etc/serf root _serf 750\n")
 	h.run("chgrp users /etc/serf; chmod 755 /etc/serf; systemctl disable --now serf")
 	before := h.run(state)
-	if output := h.run(install); strings.Contains(output, "the agent starts when") {
+	if output := h.run(install); strings.Contains(output, "the agent can start once") {
 		h.t.Errorf("output with a configuration: got %s, want no hint about a missing one", output)
 	}
 	if after := h.run(state); after != before {

@@ -131,7 +131,7 @@ func TestScriptNeverDeletesWhatIsMounted(t *testing.T) {
 		hasUploads = "test -e /srv/uploads/photo; test -e /run/uploads/photo"
 	)
 	h.run("mount -t tmpfs -o mode=755 none /srv; for d in /srv /run; do mkdir $d/uploads; touch $d/uploads/photo; done")
-	h.wants(h.run(prepare(mounts+"; false")+"! "+installs("v1")), "PREPARE", "unmount what is mounted in /srv/releases/.partial.")
+	h.wants(h.run(prepare(mounts+"; false")+"! "+installs("v1")), "PREPARE", "unmount anything mounted in /srv/releases/.partial.")
 	h.run(hasUploads)
 	h.run(prepare(mounts+"; kill -KILL $PPID") + "! " + installs("v1"))
 

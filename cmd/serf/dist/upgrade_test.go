@@ -43,7 +43,7 @@ func TestUpgradeFromDebianKeepsTheNodeInTheCluster(t *testing.T) {
 	h.run("systemctl enable --now serf")
 	h.waitFor("serf members -status=alive | grep other")
 
-	h.wants(h.upgrade(), "still runs as with Debian's package", "00-debian.conf")
+	h.wants(h.upgrade(), "still runs the way it did with Debian's package", "00-debian.conf")
 	h.waitFor("serf members -rpc-addr=127.0.0.2:7373 -status=alive | grep web1.*dc=one")
 	h.run("serf keys -install=$(serf keygen)")
 	h.run("serf tags -set dc=two && grep two /opt/state/tags.json")

@@ -24,8 +24,8 @@ type source struct {
 func main() {
 	var s source
 	flag.StringVar(&s.version, "version", "", "version of the program")
-	flag.StringVar(&s.commit, "commit", "", "commit of the source")
-	seconds := flag.Int64("time", 0, "time of the files, in seconds since 1970")
+	flag.StringVar(&s.commit, "commit", "", "source commit")
+	seconds := flag.Int64("time", 0, "file modification time, in seconds since 1970")
 	flag.Parse()
 	s.time = time.Unix(*seconds, 0).UTC()
 	if err := s.run(flag.Args()); err != nil {
@@ -43,5 +43,5 @@ func (s source) run(args []string) error {
 	case command == "module" && len(args) == 3:
 		return s.releaseModule(os.Stdout, args[1], args[2])
 	}
-	return fmt.Errorf("wrong arguments %q\n%s", args, usage)
+	return fmt.Errorf("invalid arguments %q\n%s", args, usage)
 }

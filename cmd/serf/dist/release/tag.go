@@ -92,7 +92,7 @@ func (c checkout) tag(path, version string) error {
 	tags := [][2]string{{version, commit}, {sourceTagPrefix + version, head}}
 	for _, tag := range tags {
 		if old, err := c.git(nil, "rev-parse", "--verify", "refs/tags/"+tag[0]); err == nil && old != tag[1] {
-			return fmt.Errorf("the tag %s names another commit\nUse a new VERSION, or remove the tags if they "+
+			return fmt.Errorf("the tag %s points to a different commit\nUse a new VERSION, or remove the tags if they "+
 				"were never published: git tag -d %s %s", tag[0], tags[0][0], tags[1][0])
 		}
 	}

@@ -100,7 +100,8 @@ class Agent:
             output = self.run(*words, "-format=json", check=check).stdout
             return json.JSONDecoder().raw_decode(output)[0]
         except ValueError:
-            raise host.Stop(f"serf {words[0]} gives no result. Run sudo serf doctor.") from None
+            raise host.Stop(f"serf {words[0]} did not return a result. Run sudo "
+                            "serf doctor.") from None
 
     def alive(self) -> dict[str, Member]:
         """Returns the members that are alive, by name."""
@@ -135,4 +136,4 @@ class Agent:
             release = json.loads(result.stdout)
             states = {server["state"] for server in release["servers"]}
             if release["in_progress"] or states & {"installing", "drained"}:
-                raise host.Busy(f"A release of {service} is in progress. Repeat the run later.")
+                raise host.Busy(f"A release of {service} is in progress. Rerun the playbook later.")

@@ -42,7 +42,7 @@ def unit_of(content: bytes) -> str | None:
 def require_valid(handler: Handler, files: Files, user: str) -> None:
     """user is that of the agent."""
     if not files.content(handler.path):
-        raise Stop(f"The handler with install-archive needs {handler.path}. Add it to serf_files.")
+        raise Stop(f"The install-archive handler needs {handler.path}. Add it to serf_files.")
     if user != "root" and not re.search("sudo|doas", handler.wrapper):
         raise Stop("install-archive needs root. Use sudo, or a drop-in with User=root.")
     if handler.path in files.wanted:
@@ -56,12 +56,12 @@ def require_valid(handler: Handler, files: Files, user: str) -> None:
     # A host may get its first unit later, with the application, but must not lose one that works.
     old, new = unit_of(host.read(handler.path)), unit_of(files.content(handler.path))
     if old and new and systemd.status(old).load == "loaded" and not unitcheck.find(new, files):
-        raise Stop(f"UNIT in {handler.path} names {new}, which the host would lack. Correct UNIT, "
-                   "install the unit, or add its file to serf_files.")
+        raise Stop(f"UNIT in {handler.path} is {new}, which would be missing on the host. Fix "
+                   "UNIT, install the unit, or add its file to serf_files.")
 
 
 def warnings(wanted: Wanted) -> Iterator[str]:
     for path in sorted({handler.path for handler in handlers(wanted.settings)}):
         unit = unit_of(host.read(path))
         if unit and systemd.status(unit).load != "loaded":
-            yield f"Releases fail on this host until it has {unit}, which UNIT in {path} names."
+            yield f"Releases will fail on this host until {unit} (UNIT in {path}) is installed."

@@ -17,7 +17,7 @@ Run = Dict[str, Proposal]
 def main(listed: list[str], plans: list[tuple[str, str, str]],
          surveys: list[tuple[str, str | None]]) -> Decision:
     """plans has name, output and error of each host in the run, and surveys has the other hosts."""
-    inside = {name: json.loads(output) if output else {"problem": error or "Python has failed."}
+    inside = {name: json.loads(output) if output else {"problem": error or "Python failed."}
               for name, output, error in plans}
     outside = {name: json.loads(output) for name, output in surveys if output}
     problems = group({name: h.get("problem") for name, h in {**inside, **outside}.items()})
@@ -33,7 +33,8 @@ def decide(listed: list[str], run: Run, others: Hosts) -> Decision:
     silent = [name for name in listed if name not in hosts]
     for names in group({name: h.identity for name, h in hosts.items()}).values():
         if len(names) > 1:
-            raise Stop(f"{', '.join(names)} lead to the same host. Give each its own ansible_host.")
+            raise Stop(f"{', '.join(names)} point to the same host. Give each its own "
+                       "ansible_host.")
 
     key = find_key(hosts) or create_key(hosts, silent)
     require_no_new_key_file(run, key)
@@ -92,7 +93,7 @@ def require_witness(key: str, hosts: Hosts, silent: list[str]) -> None:
     """An agent that is stopped or cut off may have missed a rotation."""
     if not any(h.key == key and h.view == "joined" for h in hosts.values()):
         raise Stop("Cannot tell which key is right: no agent that has joined the cluster responds, "
-                   f"and {', '.join(silent)} may have a later key. Make one of these hosts "
+                   f"and {', '.join(silent)} may have a newer key. Make one of these hosts "
                    "reachable, or remove them from the inventory if they are gone for good.")
 
 
@@ -101,7 +102,7 @@ def require_no_new_key_file(run: Run, key: str) -> None:
     names = [name for name, proposal in run.items()
              if proposal.facts.has_new_key_file and proposal.facts.key_file != key]
     if names:
-        raise Stop(f"{', '.join(names)}: /etc/serf/gossip.key has a new key, which the cluster "
+        raise Stop(f"{', '.join(names)}: /etc/serf/gossip.key has a new key that the cluster "
                    "does not use. To replace the cluster's key, stop all agents, give all hosts "
                    "that file, and delete their /var/lib/serf/keyring.json. To keep the cluster's "
                    "key, delete the new file.")
@@ -109,8 +110,8 @@ def require_no_new_key_file(run: Run, key: str) -> None:
 
 def create_key(hosts: Hosts, silent: list[str]) -> str:
     if silent:
-        raise Stop(f"No key was found, but {', '.join(silent)} cannot be inspected, and may have "
-                   "one. A new cluster gets its key only if all hosts of the inventory respond.")
+        raise Stop(f"No key was found, but {', '.join(silent)} cannot be inspected and may have "
+                   "one. A key for a new cluster is generated only if all inventory hosts respond.")
     used = [name for name, h in hosts.items() if h.is_running or h.known_keys]
     if used:
         raise Stop(f"No key was found, but the cluster is not new: {', '.join(used)} had a key. "
@@ -120,7 +121,7 @@ def create_key(hosts: Hosts, silent: list[str]) -> str:
 
 def describe_key(h: Facts, key: str) -> list[str]:
     if h.key not in (None, key):
-        return ["replace the key, because the host has missed a rotation"]
+        return ["replace the key, because the host missed a rotation"]
     if h.key_file != key or digest(key) not in h.known_keys:
         return ["write the key file"]
     return []
@@ -137,7 +138,7 @@ def require_unique_names(run: Run, hosts: Hosts, final_names: dict[str, str | No
         member, h = proposal.new_name, proposal.facts
         address = alive.get(member)
         if member != h.name and address and address not in h.addresses:
-            raise Stop(f"{name}: The member at {address} has the name '{member}'. {remedy}")
+            raise Stop(f"{name}: The member at {address} is already named '{member}'. {remedy}")
 
 
 def require_seeds(run: Run, hosts: Hosts) -> None:
@@ -149,11 +150,11 @@ def require_seeds(run: Run, hosts: Hosts) -> None:
         unknown = [seed for seed in proposal.seeds if seed not in known]
         if unknown:
             raise Stop(f"{name}: {unknown[0]} in serf_seeds is not the address of a host in the "
-                       "inventory. Correct it, or list all hosts of the cluster.")
+                       "inventory. Fix it, or list all hosts in the cluster.")
         can_join = started & set(proposal.seeds) and started - set(proposal.facts.addresses)
         if not proposal.facts.is_running and not can_join:
-            raise Stop(f"{name} would have no agent to join. Include a seed in the run, and "
-                       "at least two hosts.")
+            raise Stop(f"{name} would have no agent to join. Include a seed and "
+                       "at least two hosts in the run.")
 
 
 def peers(name: str, hosts: Hosts, final_names: dict[str, str | None]) -> list[str]:

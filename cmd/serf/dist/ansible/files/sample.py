@@ -34,8 +34,8 @@ def require_accepted(unit: str, out: str) -> None:
         result = host.run("unshare", "--mount", "sh", "-c", TEST, folder, out, check=False)
     reason = rejection(result.stderr)
     if result.returncode != 0 and reason:
-        raise Stop(f"nginx rejects the template of {unit}, so the first release would not be "
-                   f"served. Correct the template or its certificates. {reason}")
+        raise Stop(f"nginx rejects the template for {unit}, so the first release would not be "
+                   f"served. Fix the template or its certificates. {reason}")
 
 
 def words(path: str) -> list[str]:

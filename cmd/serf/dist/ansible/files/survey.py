@@ -34,8 +34,8 @@ def main() -> Facts | Problem:
         try:
             running = agent.Agent()
         except host.Stop as error:
-            raise host.Stop("The agent does not respond. Stop it with sudo systemctl stop serf, "
-                            f"and repeat the run. {error}") from None
+            raise host.Stop("The agent is not responding. Stop it with sudo systemctl stop serf, "
+                            f"and rerun the playbook. {error}") from None
         facts.name, facts.view = running.name, running.view
         facts.alive = {name: member.address for name, member in running.alive().items()}
     return facts
@@ -77,15 +77,16 @@ def other_setup() -> str | None:
     if os.path.exists(host.STATE):
         further = sorted(set(configs) - {host.CONFIG})
         if further:
-            return f"Move the settings of {further[0]} to serf_settings, and delete that file."
+            return f"Move the settings in {further[0]} to serf_settings, and delete that file."
     else:
         signs += configs + [host.KEY, "/var/lib/serf/*", host.DROP_INS + "*.conf"]
     found = [path for sign in signs for path in glob.glob(sign)] + list(other_agents())
     if "-" in host.package("Version"):
-        found.append("the distribution's package of serf")
+        found.append("the distribution's serf package")
     if found:
-        return (f"The agent was set up in another way: the host has {', '.join(found)}. The "
-                "playbook adopts no host. Uninstall serf there, or remove it from the inventory.")
+        return (f"The agent was set up by other means: the host has {', '.join(found)}. The "
+                "playbook does not adopt existing installations. Uninstall serf there, or remove "
+                "the host from the inventory.")
     return None
 
 
@@ -96,4 +97,4 @@ def other_agents() -> Iterator[str]:
             is_agent = os.path.basename(words[0]) == b"serf" and words[1:2] == [b"agent"]
             in_unit = b"/serf.service" in host.read(process + "/cgroup")
             if is_agent and not in_unit and os.path.samefile(process + "/ns/net", "/proc/1/ns/net"):
-                yield "an agent with the process ID " + os.path.basename(process)
+                yield "an agent with process ID " + os.path.basename(process)

@@ -52,7 +52,7 @@ def unpack() -> str | None:
     fields = host.run("dpkg-deb", "--show", "--showformat=${Package} ${Version} ${Architecture}",
                       host.PACKAGE, check=False).stdout.split()
     if fields[:1] != ["serf"] or "-" in fields[1]:
-        raise Stop("serf_package is not a package that make deb has built.")
+        raise Stop("serf_package is not a package built by make deb.")
     _, version, architecture = fields
     needed = host.run("dpkg", "--print-architecture").stdout.strip()
     if architecture != needed:
@@ -80,12 +80,13 @@ def require_named_files(plan: Difference) -> None:
     packaged = host.run("dpkg-query", "--listfiles", "serf", check=False).stdout.split()
     for path in named_paths("\n".join(texts)):
         if path in plan.files.delete:
-            raise Stop(f"{path} has left serf_files, but a setting, script or drop-in names it.")
+            raise Stop(f"{path} was removed from serf_files, but a setting, script or drop-in "
+                       "refers to it.")
         is_absent = re.match("/usr/(lib|share)/serf/", path) and not os.path.exists(path)
         needs_package = (path in packaged or is_absent) and path not in files
         if needs_package and not os.path.exists(TRIAL + path):
-            raise Stop(f"serf_package lacks {path}, which a handler or another setting needs. "
-                       "Take a later package, or change the setting.")
+            raise Stop(f"serf_package does not contain {path}, which a handler or another setting "
+                       "needs. Use a newer package, or change the setting.")
     for path in files:
         if os.path.exists(TRIAL + os.path.realpath(path)):
             raise Stop(f"{path} in serf_files belongs to the package. Choose another path.")
@@ -114,7 +115,7 @@ def require_valid_system_files(files: Iterable[str]) -> None:
         if is_for_sudo and host.run("visudo", "-cf", TRIAL + path, check=False).returncode:
             raise Stop(f"{path} in serf_files has a syntax error. Test it with visudo -cf.")
         if path.startswith(host.DROP_INS) and not path.endswith(".conf"):
-            raise Stop(f"systemd would ignore {path} in serf_files. End the name with .conf.")
+            raise Stop(f"systemd would ignore {path} in serf_files. Its name must end in .conf.")
     if os.path.isdir(TRIAL + host.DROP_INS):
         folders = f"{TRIAL}/etc/systemd/system:{TRIAL}/usr/lib/systemd/system"
         result = host.run("systemd-analyze", "verify", "--man=no", "serf.service", check=False,
@@ -138,14 +139,14 @@ def validate(plan: Difference) -> Settings:
     result = host.run(*command, "-validate", check=False)
     output = result.stdout + result.stderr
     if result.returncode != 0:
-        raise Stop(f"The agent of serf_package rejects the configuration, as {user}: {output}")
+        raise Stop(f"The agent in serf_package, run as {user}, rejects the configuration: {output}")
     configured = PATH.findall(host.read(host.CONFIG).decode())
     for line in output.splitlines():
         # A new host may get a script later, with the application. Only doctor warns of that.
         missing = re.search(r"stat (/\S+): no such file", line)
         is_added = missing and agent.is_running() and missing[1] not in configured
         if HANDLER_CANNOT_RUN in line and (TRIAL in line or is_added):
-            raise Stop(f"Correct serf_settings or serf_files: {line}")
+            raise Stop(f"Fix serf_settings or serf_files: {line}")
     printed = host.run(*command, "-print-config").stdout
     require_rpc_access(json.loads(printed))
     return dict(json.loads(printed.replace(TRIAL, "")))
@@ -164,7 +165,7 @@ def require_rpc_access(settings: Settings) -> None:
     if authority and host.run("openssl", "verify", "-purpose", "sslclient", "-CAfile", authority,
                               "-untrusted", certificate, certificate, check=False).returncode:
         raise Stop("The playbook connects to the agent with rpc_tls_cert, so rpc_tls_client_ca "
-                   "must accept that certificate for a client.")
+                   "must accept it as a client certificate.")
     has_token = settings["rpc_auth_file"] or host.read_json(TRIAL + host.CONFIG).get("rpc_auth")
     if settings["rpc_anonymous"] not in ("", "operator") and not has_token:
         raise Stop("rpc_anonymous would lock the playbook out. Also set rpc_auth_file.")

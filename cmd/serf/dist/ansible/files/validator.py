@@ -23,11 +23,11 @@ def parse(command: object) -> str:
     try:
         shlex.split(command)
     except ValueError:
-        raise Stop("validate has an open quote, or ends with a backslash.") from None
+        raise Stop("validate has an unclosed quote or ends with a backslash.") from None
     # A program that ignores further arguments would pass, although the second command never ran.
     for word in QUOTED.sub("_", command).split():
         if word in ("&&", "||", "|", ";"):
-            raise Stop(f"validate has {word}, but runs without a shell. Use sh -c, as in: "
+            raise Stop(f"validate contains {word}, but runs without a shell. Use sh -c, as in: "
                        "sh -c 'first $0 && second $0' %s")
     return command
 
@@ -39,15 +39,15 @@ def require_valid(path: str, command: str, copy: str) -> None:
     try:
         status = run(words)
     except OSError as error:
-        problem = f"cannot start ({error.strerror}). Install its program first, or correct it"
+        problem = f"cannot start ({error.strerror}). Install its program first, or fix it"
     except subprocess.TimeoutExpired:
-        problem = f"has not ended within {TIMEOUT_SECONDS} s. Correct the file or the command"
+        problem = f"timed out after {TIMEOUT_SECONDS} s. Fix the file or the command"
     else:
         if status == 0:
             return
         result = f"status {status}" if status > 0 else f"signal {-status}"
-        problem = (f"has failed with {result}. Its output could quote a secret, so to see the "
-                   "reason, run it yourself with your file for %s")
+        problem = (f"failed with {result}. Its output could contain a secret, so to see the "
+                   "reason, run it yourself with your file in place of %s")
     raise Stop(f"{path} in serf_files: validate {problem}: {command}")
 
 

@@ -83,8 +83,8 @@ def eventually(test: Callable[[Agent], Result]) -> Result:
 def require_members(running: Agent, names: list[str]) -> None:
     missing = sorted(set(names) - set(running.alive()))
     if missing:
-        raise Stop(f"The hosts do not form one cluster: this agent lacks {', '.join(missing)}. "
-                   "Run sudo serf doctor on the host.")
+        raise Stop("The hosts do not form one cluster: this agent is missing "
+                   f"{', '.join(missing)}. Run sudo serf doctor on the host.")
 
 
 def main(inventory: Inventory, orders: Orders) -> None:
@@ -101,12 +101,12 @@ def main(inventory: Inventory, orders: Orders) -> None:
         for service in set(before.serving) - running.serving():
             if "port_" + service in tags and "drain_" + service not in tags:
                 raise Stop(f"The service {service} worked before the change, but its check says "
-                           f"'{running.checks.get(service)}'. Correct the inventory, or repair or "
+                           f"'{running.checks.get(service)}'. Fix the inventory, or fix or "
                            "drain the service.")
         # A new unit stops each unit that it names in Conflicts=.
         for name in before.units:
             if name in stored.units and not systemd.status(name).is_running:
-                raise Stop(f"{name} ran before the change, but no longer runs. See systemctl "
+                raise Stop(f"{name} was running before the change, but has stopped. See systemctl "
                            f"status {name} on the host. Start it, or remove it from serf_units.")
 
     def has_no_new_fault(running: Agent) -> list[Finding]:
@@ -116,15 +116,15 @@ def main(inventory: Inventory, orders: Orders) -> None:
         for finding in faults(findings):
             # A new load balancer has no earlier findings to compare with.
             if is_rejected_list(finding, new_lists):
-                raise Stop("The load balancer does not take its new list. If it is not running, "
-                           "start it. Otherwise correct the template, its certificates or the "
+                raise Stop("The load balancer did not load its new list. If it is not running, "
+                           "start it. Otherwise fix the template, its certificates or the "
                            "arguments. The reason is in the load balancer's log; for nginx, see "
                            "journalctl -u nginx on the host. " + finding.describe())
             if is_new_fault(finding, before, new_lists):
                 raise Stop("Since the change, serf doctor reports " + finding.describe())
         if lost_lists(findings) > before.lost_lists:
-            raise Stop("A serf-render@ unit no longer reaches the agent. If rpc_addr or the token "
-                       "has changed, give that unit the new value, and restart it.")
+            raise Stop("A serf-render@ unit can no longer reach the agent. If rpc_addr or the "
+                       "token has changed, give that unit the new value, and restart it.")
         return findings
 
     eventually(works)

@@ -40,7 +40,7 @@
     msg: >-
       Ansible cannot evaluate a variable that begins with serf_:
       {{ _serf_read.get('msg', '') | regex_search("'[a-zA-Z0-9_]+' is undefined|no attribute '[a-zA-Z0-9_]+'")
-         or 'possibly a name in it is undefined, or a file or the vault password is missing' }}.
+         or 'it may use an undefined name, or a file or the vault password may be missing' }}.
       A template of serf render needs src, or the tag !unsafe before its content.
       Instead of default(omit), leave the field out.
   when: _serf_read is failed or _serf_read is skipped
@@ -92,7 +92,7 @@
   check_mode: false
   no_log: true
 
-- name: Stop if the inspection has found a problem  # noqa run-once
+- name: Stop if the inspection found a problem  # noqa run-once
   ansible.builtin.debug:  # which prints one problem per line, unlike fail
     msg: "{{ ['No host was changed.'] + (_serf_decision.get('stderr_lines') or [_serf_decision.get('msg')]) }}"
   failed_when: true

@@ -15,9 +15,9 @@
   ignore_errors: true  # after the last retry
   no_log: true
 
-- name: Stop if the step has failed
+- name: Stop if the step failed
   ansible.builtin.fail:
     msg: >-
       {{ _serf_result.get('stderr') or _serf_result.get('msg') }}
-      (The run stops here. When you have corrected the cause, the next run finishes the work.)
+      (The run stops here. Once you fix the cause, the next run will finish the work.)
   when: _serf_result.get('rc') != 0
