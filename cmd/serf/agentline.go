@@ -49,7 +49,7 @@ func examineAgentLine(flags []cli.Flag, args []string) agentLine {
 		case len(args) > 0:
 			value, args = args[0], args[1:]
 			if next := l.noteSkipped(value); next != "" {
-				l.warn("ignoring the flag %s, because it is the value of -%s; give -%[2]s a value, or check for a variable that is empty", next, name)
+				l.warn("ignoring the flag %s because it was taken as the value of -%s; give -%[2]s a value, or check for an empty variable", next, name)
 			}
 		}
 		if last, ok := values[name]; ok && last != value && !repeatable(f) {
@@ -119,7 +119,7 @@ func (l *agentLine) ignoreRest(rest []string, lastBool string) {
 			skipped = append(skipped, name)
 		}
 	}
-	what, remedy := "an argument that is not a flag", "remove it, or put a value that contains spaces in quotes"
+	what, remedy := "an argument that is not a flag", "remove it, or quote the value if it contains spaces"
 	_, boolErr := strconv.ParseBool(first)
 	info, statErr := os.Stat(first)
 	switch {
@@ -128,15 +128,15 @@ func (l *agentLine) ignoreRest(rest []string, lastBool string) {
 	case statErr == nil && info.IsDir():
 		what, remedy = fmt.Sprintf("the argument %q", first), "pass a directory with -config-dir"
 	case statErr == nil || strings.HasSuffix(first, ".json"):
-		what, remedy = fmt.Sprintf("the argument %q", first), "pass a configuration with -config-file"
+		what, remedy = fmt.Sprintf("the argument %q", first), "pass a configuration file with -config-file"
 	case strings.TrimSpace(first) == "":
-		what, remedy = "an empty argument", "check for a variable that is empty, or a space after a backslash"
+		what, remedy = "an empty argument", "check for an empty variable or a space after a backslash"
 	case first == "--":
 		what, remedy = `the argument "--"`, "remove it"
 	case l.noteSkipped(first) != "":
-		what, remedy = "an argument that begins with a typographic dash", "type it again with a hyphen"
+		what, remedy = "an argument that begins with a typographic dash", "retype it with a hyphen"
 	case isAddress(first):
-		what, remedy = fmt.Sprintf("the argument %q", first), "give each address a flag of its own, such as -join"
+		what, remedy = fmt.Sprintf("the argument %q", first), "give each address its own flag, such as -join"
 	}
 	if len(rest) > 1 {
 		what += " and everything after it"

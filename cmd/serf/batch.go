@@ -19,7 +19,7 @@ func parseBatch(c *cli.Context) (batchLimit, error) {
 	isInRange := n >= 1 && (!isPercent || n <= 100)
 	switch {
 	case !c.IsSet("batch") && c.Bool("keep-going"):
-		return batchLimit{}, failure("-keep-going needs -batch.")
+		return batchLimit{}, failure("-keep-going requires -batch.")
 	case c.IsSet("batch") && (err != nil || !isInRange):
 		return batchLimit{}, failure("Invalid -batch %q: want a positive number, or 1%% to 100%%.", c.String("batch"))
 	}

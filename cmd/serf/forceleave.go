@@ -52,18 +52,18 @@ func (p *program) forceLeave(c *cli.Context) error {
 		return failure("Error force leaving: %v", err)
 	}
 	if isJoining(stats) {
-		fmt.Fprintln(p.stderr, "warning: this agent has not joined, so the command may have reached "+
-			"no other member; if others are running, repeat it on one of them")
+		fmt.Fprintln(p.stderr, "warning: this agent has not joined, so the command may not have reached "+
+			"any other member; if other members are running, rerun it on one of them")
 	}
 	if prune && before.Status == "alive" {
 		// Scripts that shrink a cluster prune a member first and stop it afterwards.
-		fmt.Fprintf(p.stderr, "warning: %q was alive, and stays a member if its agent still runs; "+
+		fmt.Fprintf(p.stderr, "warning: %q was alive and will remain a member if its agent is still running; "+
 			"run serf leave on its host, or stop the agent, then run this command again\n", node)
 	} else if known {
 		p.hint(forceLeaveHint(node, before, prune))
 	} else if !wasRemembered(c, client, node, stats) {
 		// It may have failed before this agent joined, and "serf keys" may have named it.
-		warning := unknownNameWarning(node, stats, "the command affects only members that know this name")
+		warning := unknownNameWarning(node, stats, "the command takes effect only on members that list this name")
 		fmt.Fprintln(p.stderr, p.hidden.Hide(warning))
 	}
 	if c.String("format") == "text" {

@@ -72,14 +72,14 @@ func remedy(err error, addr string) string {
 		return fmt.Sprintf("the server at %s closed the connection%s", addr, portHint(addr))
 	case errors.Is(err, rpc.ErrClosed):
 		return "the agent closed the connection: it exited, or it is HashiCorp Serf and rejected a regular expression; " +
-			"if a proxy is in between, it may have closed the connection: raise its idle timeout"
+			"if you connect through a proxy, it may have closed the connection, so raise its idle timeout"
 	case (errors.Is(err, io.EOF) || sockerr.Reset(err)) && connecting:
 		return fmt.Sprintf("the server at %s closed the connection during the TLS handshake; "+
 			"if the agent does not use TLS, omit -rpc-tls-ca and SERF_RPC_TLS_CA", addr)
 	case errors.Is(err, errQueryOverdue): // -rpc-timeout does not extend this wait
-		return fmt.Sprintf("no response from %s: the agent may be hung or a firewall may drop packets", addr)
+		return fmt.Sprintf("no response from %s: the agent may be hung or a firewall may be dropping packets", addr)
 	case errors.Is(err, context.DeadlineExceeded), sockerr.Timeout(err):
-		return fmt.Sprintf("no response from %s: the agent may be hung or a firewall may drop packets%s; "+
+		return fmt.Sprintf("no response from %s: the agent may be hung or a firewall may be dropping packets%s; "+
 			"use -rpc-timeout to wait longer", addr, portHint(addr))
 	}
 	return ""
@@ -102,7 +102,7 @@ func rejectionRemedy(text string) string {
 	case "Invalid authentication token":
 		return "check -rpc-auth or SERF_RPC_AUTH; omit it if the agent does not require a token"
 	case "This agent speaks TLS only", "This agent requires TLS":
-		return "pass the CA certificate of the agent with -rpc-tls-ca or SERF_RPC_TLS_CA"
+		return "pass the agent's CA certificate with -rpc-tls-ca or SERF_RPC_TLS_CA"
 	case "Unsupported command":
 		return "the agent does not support this command; it may be HashiCorp Serf"
 	case "Invalid event filter":
@@ -116,7 +116,7 @@ func rejectionRemedy(text string) string {
 	case strings.Contains(text, " is set by the check "):
 		return "to drain the service, use serf tags -set drain_NAME=REASON"
 	case strings.HasPrefix(text, tooManyClients):
-		return "find the program that does not close its connections to the agent: ss -txp, as root"
+		return "find the program that is leaving its connections to the agent open: ss -txp, as root"
 	case strings.HasPrefix(text, "Unknown log level: "):
 		return "valid levels for -log-level are trace, debug, info, warn and err"
 	}

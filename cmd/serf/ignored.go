@@ -128,7 +128,7 @@ func idleFlags(c *cli.Context) (warnings []string) {
 	empty := func(names ...string) {
 		for _, name := range names {
 			if c.IsSet(name) && c.String(name) == "" {
-				warnings = append(warnings, fmt.Sprintf("ignoring -%s because it has no value; check for a variable that is empty", name))
+				warnings = append(warnings, fmt.Sprintf("ignoring -%s because it has no value; check for an empty variable", name))
 			}
 		}
 	}
@@ -161,11 +161,11 @@ func unusedArguments(c *cli.Context) []string {
 	unused, remedy := c.Args().Slice(), "this command takes only options"
 	switch c.Command.Name {
 	case "members", "watch":
-		remedy = "give each filter a flag of its own, as in -tag role=web -tag dc=east"
+		remedy = "give each filter its own flag, as in -tag role=web -tag dc=east"
 	case "tags":
 		remedy = tagsArgumentRemedy(c)
 	case "doctor":
-		unused, remedy = c.Args().Tail(), "name one member, after all options"
+		unused, remedy = c.Args().Tail(), "specify one member, after all options"
 	case "keygen", "version":
 		remedy = "this command takes only -format=json"
 		unused = slices.DeleteFunc(unused, func(arg string) bool {
@@ -188,7 +188,7 @@ func tagsArgumentRemedy(c *cli.Context) string {
 	case c.Bool("list"):
 		return "-list prints all tags"
 	case len(texts(c, "delete")) > 0 && !strings.Contains(c.Args().First(), "="):
-		return "give each tag a flag of its own, as in -delete role -delete dc"
+		return "give each tag its own flag, as in -delete role -delete dc"
 	}
-	return "give each tag a flag of its own, as in -set role=web -set dc=east"
+	return "give each tag its own flag, as in -set role=web -set dc=east"
 }

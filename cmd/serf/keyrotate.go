@@ -92,7 +92,7 @@ func (k *keyRun) checkStored(isInUse bool) error {
 	k.program.hint("if they cannot store a file, run serf keys -use with the new key, " +
 		"replace their configured key, then run the command again")
 	k.warned = true // the error names them
-	return k.failure("these members would return to the old key at their next start: %s",
+	return k.failure("these members would revert to the old key when they restart: %s",
 		strings.Join(withNames(nil, k.notStored...), ", "))
 }
 
@@ -141,35 +141,35 @@ func (k *keyRun) removeOtherKeys(key string) (int, error) {
 
 // replaceKeyFile is the remedy for a host that has missed a rotation.
 const replaceKeyFile = "replace the key file, delete the keyring file and restart the agent; " +
-	`if it has only a keyring file, as with HashiCorp Serf, write ["KEY"] to that file instead of deleting it; ` + doctorFirstHint
+	`if the host has only a keyring file, as with HashiCorp Serf, write ["KEY"] to that file instead of deleting it; ` + doctorFirstHint
 
 // doctorFirstHint follows each hint that restarts running agents. A restart can end a drain, or
 // fail.
-const doctorFirstHint = "run serf doctor on each host between the change and the restart"
+const doctorFirstHint = "run serf doctor on each host after the change and before restarting"
 
 // reportRotation prints the result of a rotation that has removed n keys.
 func (k *keyRun) reportRotation(n int) error {
 	k.warn()
 	if len(k.missed) > 0 {
-		k.program.hint("run the command again when the failed members have rejoined; remove those that are gone for good with serf force-leave")
+		k.program.hint("run the command again once the failed members have rejoined; remove any that are gone for good with serf force-leave")
 	}
 	if len(k.missed)+len(k.left) > 0 && !k.json && !k.partial {
-		k.program.hint("on each of them that is to return, " + replaceKeyFile)
+		k.program.hint("on each of these members that you want back, " + replaceKeyFile)
 	}
 	if k.partial {
 		find, names := "run serf reachability to find them; on each, ", ""
 		if len(k.silent) > 0 {
-			find, names = "on each of them that does not rejoin, ", ": "+strings.Join(k.silent, ", ")
+			find, names = "on each of these members that does not rejoin, ", ": "+strings.Join(k.silent, ", ")
 		}
 		k.program.hint(find + replaceKeyFile)
-		return k.failure("the members that responded use the new key, and have removed %s; "+
-			"the others may be locked out%s", display.Count(n, "old key"), names)
+		return k.failure("the members that responded now use the new key and have removed %s; "+
+			"the rest may be locked out%s", display.Count(n, "old key"), names)
 	}
 	// A member that was only paused applies the steps that wait in its socket. It may miss the last
 	// one, and then rejoins with both keys, through which the old key reaches the whole cluster.
 	if len(k.missed) > 0 {
-		return k.failure("the members that responded use the new key, and have removed %s; "+
-			"failed members may be locked out, or still accept an old key: %s", display.Count(n, "old key"), strings.Join(k.missed, ", "))
+		return k.failure("the members that responded now use the new key and have removed %s; "+
+			"failed members may be locked out or may still accept an old key: %s", display.Count(n, "old key"), strings.Join(k.missed, ", "))
 	}
 	if k.json {
 		fields := map[string]any{"action": "rotate", "removed": n}
@@ -181,7 +181,7 @@ func (k *keyRun) reportRotation(n int) error {
 		who = "All members that have not left"
 	}
 	if k.force {
-		who = "The members that this agent reaches"
+		who = "The members that this agent can reach"
 	}
 	if len(k.notStored) > 0 {
 		limit = fmt.Sprintf(", %d of them only until they restart", len(k.notStored))
@@ -192,8 +192,8 @@ func (k *keyRun) reportRotation(n int) error {
 
 const (
 	lockedOut      = "failed members would be locked out"
-	uncheckedDoubt = "it runs HashiCorp Serf, and cannot check whether it is cut off, " +
-		"or whether other agents know failed members"
+	uncheckedDoubt = "it runs HashiCorp Serf, so it cannot check whether it is cut off " +
+		"or whether other agents list failed members"
 )
 
 // checkNoFailedMember returns an error if a member is failed. risk says what that means for it. A
@@ -219,7 +219,7 @@ func (k *keyRun) checkNoFailedMember(risk string) error {
 		return rotationFailure("this agent may not know all members: %s", doubt)
 	}
 	k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
-	k.program.hint("remove only members that are gone for good: one that is merely cut off keeps the old key")
+	k.program.hint("remove only members that are gone for good: a member that is merely cut off keeps the old key")
 	k.program.hint("if they are running, one side may have missed a rotation; run serf doctor on both")
 	return rotationFailure("%s: %s", risk, strings.Join(k.missed, ", "))
 }
@@ -234,8 +234,8 @@ func (k *keyRun) otherKeys(key string) (others []string, truncated bool, err err
 	// After a success, only truncated lists have a message. The installation has confirmed these.
 	if have := result.Keys[key]; have+len(result.Messages) < result.NumResp {
 		k.program.hint(rivalHint)
-		return nil, false, rotationFailure("only %d of %d members have the new key; a member has joined, or "+
-			"another command has removed it", have, result.NumNodes)
+		return nil, false, rotationFailure("only %d of %d members have the new key; a member joined, or "+
+			"another command removed the key", have, result.NumNodes)
 	}
 	delete(result.Keys, key)
 	return slices.Sorted(maps.Keys(result.Keys)), len(result.Messages) > 0, nil

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	failedMembersWarning = "warning: failed members miss this change and may be locked out: "
-	leftMembersWarning   = "warning: these members have left, and need the new key before they return: "
+	failedMembersWarning = "warning: failed members will miss this change and may be locked out: "
+	leftMembersWarning   = "warning: these members have left and will need the new key before they return: "
 	doubtWarning         = "warning: this agent may not know all members: "
-	aloneWarning         = "warning: this agent is alone; any other member misses this change and may be locked out"
+	aloneWarning         = "warning: this agent is alone; any other members will miss this change and may be locked out"
 )
 
 // keyWarnings holds what the success of a key command does not cover.
@@ -104,18 +104,18 @@ func (k *keyRun) warn() {
 		warnIf(len(k.missed) > 0, failedMembersWarning+strings.Join(k.missed, ", "))
 		warnIf(len(k.left) > 0, leftMembersWarning+strings.Join(k.left, ", "))
 		warnIf(k.unnamed > 0, fmt.Sprintf("warning: at least %d more members have failed or left; "+
-			"serf members on other hosts lists them", k.unnamed))
+			"run serf members on other hosts to list them", k.unnamed))
 		warnIf(k.alone, aloneWarning)
 	}
 	warnIf(k.doubt != "", doubtWarning+k.doubt)
 	if len(k.notStored) > 0 && !k.json {
-		fmt.Fprintf(k.program.stderr, "warning: these members have not stored their keys, and lose the change "+
+		fmt.Fprintf(k.program.stderr, "warning: these members have not stored their keys and will lose the change "+
 			"when they restart: %s\n", strings.Join(withNames(nil, k.notStored...), ", "))
 		if !k.rotating { // otherwise the primary key may still be the old one
 			k.program.hint("before they restart, make their keyring_file writable; if they have none, " +
 				"replace their configured key with the primary key")
 			if k.needsRepeat {
-				k.program.hint("then run the command again, because HashiCorp Serf writes the file only at a change")
+				k.program.hint("then run the command again, because HashiCorp Serf writes the file only when the keys change")
 			}
 		}
 	}

@@ -30,8 +30,8 @@ func lostNames(c *cli.Context, client *rpc.Client) []string {
 // them. It returns the hint, or "" if no member is lost.
 func (p *program) hintAboutLost(c *cli.Context, client *rpc.Client) (hint string) {
 	if lost := lostNames(c, client); len(lost) > 0 {
-		hint = "the agent has not reached these members since its start, and does not know their tags: " + joinNames(lost) +
-			"; if one is gone for good: serf force-leave NAME"
+		hint = "the agent has not reached these members since it started, so their tags are unknown: " + joinNames(lost) +
+			"; if a member is gone for good, run serf force-leave NAME"
 	}
 	p.hint(hint)
 	return hint

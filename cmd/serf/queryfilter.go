@@ -75,6 +75,6 @@ func partialMatchWarning(selected []rpc.Member, tags map[string]string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("warning: -tag matches only a part of the value on %s, such as %s; write ^VALUE$ to exclude them",
+	return fmt.Sprintf("warning: -tag matches only part of the value on %s, such as %s; write ^VALUE$ to exclude them",
 		display.Count(len(names), "member"), strings.Join(names[:min(len(names), namesMax)], ", "))
 }

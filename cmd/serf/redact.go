@@ -117,7 +117,7 @@ func redactParseError(err error) error {
 	text := err.Error()
 	// Such a key begins with dashes, so it is read as a flag if its own flag is missing or empty.
 	if strings.Contains(text, "PRIVATE KEY") {
-		return errors.New("bad flag syntax: an argument looks like a private key; pass the path of its file")
+		return errors.New("bad flag syntax: an argument looks like a private key; pass the path to the key file instead")
 	}
 	// A list of arguments may have "-encrypt KEY" as one element, or a dash too many.
 	if before, arg, found := strings.Cut(text, ": -"); found {

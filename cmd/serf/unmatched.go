@@ -80,7 +80,7 @@ func alternativesHint(list []rpc.Member, tags map[string]string, name string) st
 		if i < 0 {
 			return ""
 		}
-		return printable(fmt.Sprintf("write (%s) to match whole values, as serf run does; %[1]s matches only a part on %s",
+		return printable(fmt.Sprintf("write (%s) to match whole values, as serf run does; %[1]s is only a partial match on %s",
 			expr, list[i].Name))
 	}
 	hint := check(name, func(m rpc.Member) string { return m.Name })
@@ -113,7 +113,7 @@ func unknownMember(name string) string {
 // this agent joined, and HashiCorp Serf does not say whether its list is complete.
 func unknownNameWarning(name string, stats map[string]map[string]string, advice string) string {
 	if slices.Contains(lostIn(stats), name) {
-		return fmt.Sprintf("warning: this agent has not reached %q since its start", name)
+		return fmt.Sprintf("warning: this agent has not reached %q since it started", name)
 	}
 	if doubt, _ := viewDoubt(stats["view"]); doubt != "" {
 		advice = "its member list may be incomplete, because it is " + doubt

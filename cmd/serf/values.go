@@ -26,9 +26,9 @@ func (p *program) valuesCommand() *cli.Command {
 		Name:      "values",
 		Usage:     "Change or read the values that all members share",
 		UsageText: "serf values [options]",
-		Description: "A value is a line of text that every member gets, even one that is down or " +
-			"joins later. Without options, the command lists the values. The exit status is 1 if " +
-			"nothing has changed, and 2 if the change may be in effect but could still be lost.\n\n" +
+		Description: "A value is a line of text that reaches every member, including members that are down or " +
+			"join later. Without options, the command lists the values. The exit status is 1 if " +
+			"nothing was changed, and 2 if the change may be in effect but could still be lost.\n\n" +
 			"Example: serf values -set maintenance=on",
 		Flags: clientFlags(
 			filterFlag("set", "<name>=<value>", "Value to set."),
@@ -63,7 +63,7 @@ func (p *program) values(c *cli.Context) error {
 	case given > 1: // the status 0 would hide that only one has had an effect
 		return usageFailure("Specify only one -set, -delete or -get.")
 	case c.IsSet("set") && text == "": // probably an unset variable
-		return usageFailure("-set needs NAME=VALUE. To remove a value, use -delete.")
+		return usageFailure("-set requires NAME=VALUE. To remove a value, use -delete.")
 	case given == 1 && err != nil:
 		return failure("Error: %v", err)
 	}
@@ -97,7 +97,7 @@ func (p *program) setValue(c *cli.Context, client *rpc.Client, name, text string
 	if text == "" {
 		// The deletion is still made, because a host that is cut off may have the value.
 		if all, err := client.Values(c.Context, name); err == nil && all[name].Value == "" {
-			fmt.Fprintf(p.stderr, "warning: %s is not set; serf values lists the names\n", name)
+			fmt.Fprintf(p.stderr, "warning: %s is not set; run serf values to list all values\n", name)
 		}
 	}
 	r, err := client.SetValue(c.Context, name, text)
@@ -105,14 +105,14 @@ func (p *program) setValue(c *cli.Context, client *rpc.Client, name, text string
 		return failure("Error changing the value: %v", err)
 	}
 	if err != nil {
-		p.hint("check the value with serf values -get " + name + ", or repeat the change")
+		p.hint("check the value with serf values -get " + name + ", or retry the change")
 		return exit{status: exitUnconfirmed, text: fmt.Sprintf("The change may or may not be in effect: %v", err)}
 	}
 	report := fmt.Sprintf("Members that have the change: %d", r.Members) +
-		memberLine("Members that get it when they return", r.Unreached) +
+		memberLine("Members that will get it when they return", r.Unreached) +
 		memberLine("Members that do not support values", r.Unsupported)
 	if r.Replaced {
-		report += "\nAnother change at the same time has already replaced it."
+		report += "\nA concurrent change has already replaced it."
 	}
 	if !r.Confirmed {
 		report += fmt.Sprintf("\nThe change could still be lost. Members that have saved it: %d", r.Saved)
