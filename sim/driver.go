@@ -109,7 +109,7 @@ func (h *host) wire(e *swim.Effect) {
 	case swim.EffectClose:
 		h.close(e.Exchange)
 	default:
-		panic(fmt.Sprintf("sim: effect %d is not for a driver", e.Kind))
+		panic(fmt.Sprintf("sim: effect %d cannot be handled by a driver", e.Kind))
 	}
 }
 

@@ -297,7 +297,7 @@ func (h *host) floorOf(peer int, x swim.Exchange, l letter) uint64 {
 func (h *host) answer(e *swim.Effect) {
 	c, ok := h.callers[e.Exchange]
 	if !ok {
-		panic("sim: reply on a stream that is over")
+		panic("sim: reply on a closed stream")
 	}
 	h.over(e.Exchange)
 	w := h.world

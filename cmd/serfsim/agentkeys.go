@@ -66,13 +66,13 @@ func (p *program) noteSettings(profile string, settings experiment.Settings, giv
 		case !slices.Contains(names, s.Name):
 			// The user has not changed this setting, so an agent has the same value.
 		case otherKeys[s.Name] != "":
-			p.note("agents set %s with the key %s", s.Name, otherKeys[s.Name])
+			p.note("in an agent's configuration, %s is called %s", s.Name, otherKeys[s.Name])
 		case !slices.Contains(config.Variables(), variableOf(s.Name)):
 			p.note("agents cannot set %s; only Go programs can", s.Name)
 		case err != nil:
 			p.noteRejected(s.Name, err)
 		case meansDefault(s, cluster, profile):
-			p.note("agents read %s=%s as the default, but the simulator uses 0", s.Name, s.Value)
+			p.note("agents treat %s=%s as the default, but the simulator uses 0", s.Name, s.Value)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func (p *program) noteSettings(profile string, settings experiment.Settings, giv
 func (p *program) noteRejected(key string, err error) {
 	for line := range strings.SplitSeq(err.Error(), "\n") {
 		if strings.Contains(line, key) {
-			p.note("agents reject this: %s", line)
+			p.note("an agent would reject this: %s", line)
 		}
 	}
 }

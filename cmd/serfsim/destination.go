@@ -59,7 +59,7 @@ func checkDestination(path string) error {
 		return fmt.Errorf("directory %s does not exist", filepath.Dir(path))
 	}
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a directory; use for example %s", path, filepath.Join(path, "report.html"))
+		return fmt.Errorf("%s is a directory; specify a file, such as %s", path, filepath.Join(path, "report.html"))
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), ".serfsim-*")
 	if err != nil {

@@ -144,13 +144,13 @@ func (p *program) noteIgnored(c *cli.Context) error {
 			continue
 		}
 		if separator, isList := listSeparators[name]; isList {
-			p.note("-%s is repeated, so its earlier value is ignored; pass it once, with %s between the entries", name, separator)
+			p.note("-%s was given more than once, so only the last value is used; pass it once, with %s between the entries", name, separator)
 		} else if p.progress.terminal {
-			p.note("-%s is repeated, so its earlier value is ignored; pass it once", name)
+			p.note("-%s was given more than once, so only the last value is used; pass it once", name)
 		}
 	}
 	if p.progress.terminal && c.Command.Name == "list" && c.Args().Present() {
-		p.note("list takes no arguments, and ignores them")
+		p.note("list takes no arguments; ignoring them")
 	}
 	return nil
 }

@@ -232,7 +232,7 @@ func TestParametersThatAgentsCannotSetAreMarked(t *testing.T) {
 	status, text, errs := call(t, context.Background(), "run", "-config", path, "-set", "probe_timeout=400ms,indirect_checks=2",
 		"-compare", "packet_bytes_max=1200,loss=1%", "-nodes", "5", "-for", "10s", "idle")
 	const want = "note: agents cannot set indirect_checks; only Go programs can\n" +
-		"note: agents set packet_bytes_max with the key packet_size_limit\n"
+		"note: in an agent's configuration, packet_bytes_max is called packet_size_limit\n"
 	if status != 0 || errs != want || !strings.Contains(text, "tolerated_pause=4s") || !strings.Contains(text, "gossip_nodes=4") {
 		t.Errorf("status %d, %s%s", status, text, errs)
 	}
@@ -242,11 +242,11 @@ func TestValuesThatAgentsTreatDifferentlyAreMarked(t *testing.T) {
 	for set, want := range map[string]string{
 		"tolerated_pause=4s,restart_grace=0s": "",
 		"tolerated_pause=0s":                  "",
-		"tolerated_pause=4s,suspicion_mult=5": "agents reject this: tolerated_pause 4s and suspicion_mult 5 both set",
-		"retransmit_mult=100":                 "agents reject this: invalid retransmit_mult 100",
-		"gossip_interval=8s":                  "agents reject this: gossip_interval 8s must be less than broadcast_timeout 5s",
-		"gossip_nodes=0":                      "agents read gossip_nodes=0 as the default",
-		"push_pull_interval=0s":               "agents read push_pull_interval=0s as the default",
+		"tolerated_pause=4s,suspicion_mult=5": "an agent would reject this: tolerated_pause 4s and suspicion_mult 5 both set",
+		"retransmit_mult=100":                 "an agent would reject this: invalid retransmit_mult 100",
+		"gossip_interval=8s":                  "an agent would reject this: gossip_interval 8s must be less than broadcast_timeout 5s",
+		"gossip_nodes=0":                      "agents treat gossip_nodes=0 as the default",
+		"push_pull_interval=0s":               "agents treat push_pull_interval=0s as the default",
 	} {
 		sweep := filepath.Join(t.TempDir(), "sweep.json")
 		if err := os.WriteFile(sweep, fmt.Appendf(nil, `{"scenario": "idle", "nodes": 3, "for": "1s", "set": %q}`, set), 0o600); err != nil {
@@ -269,7 +269,7 @@ func TestDescriptionsFollowTheOptions(t *testing.T) {
 	for args, want := range map[string]string{
 		"run -nodes 4 -for 1m -hashicorp 100% crash":  "expected: time to the first probe + probe interval + suspicion",
 		"run -nodes 4 -for 1s -bandwidth 64kbit idle": "bandwidth 64 kbit/s",
-		"run -nodes 4 -for 1s -zone-latency 5ms idle": "note: -zone-latency has no effect without -zones",
+		"run -nodes 4 -for 1s -zone-latency 5ms idle": "note: -zone-latency has no effect unless -zones",
 		"run -nodes 4 -for 1s -loss 7% idle":          "loss 7 %",
 		"plan -nodes 4 -for 1s":                       "To measure streams, use -for 30s or more.",
 	} {
@@ -310,12 +310,12 @@ func TestInvalidCommandLinesAreReported(t *testing.T) {
 		{[]string{"run", "-latency", "50", "crash"}, `-latency: "50" is not a duration, such as 10m or 500ms`},
 		{[]string{"plan", "-faults", "freeze hosts=400", "-nodes", "10"}, "there are only 10 members"},
 		{[]string{"run", "-faults", "freeze at=10m", "-for", "1m", "faults"}, "must begin within -for, which is 1m0s"},
-		{[]string{"run", "-zones", "20", "-nodes", "10", "crash"}, "20 zones are too many for 10 members"},
+		{[]string{"run", "-zones", "20", "-nodes", "10", "crash"}, "too many zones (20) for 10 members"},
 		{[]string{"run", "-set", "probe_intervall=2s", "crash"}, `-set: unknown parameter "probe_intervall": use awareness_max_multiplier, `},
 		{[]string{"plan", "-set", "probe_interval=100ms"}, "probe_timeout 500ms must be less than probe_interval 100ms"},
 		{[]string{"plan", "-compare", "tolerated_pause=2s"}, "tolerated_pause 2s must be at least restart_grace 3s"},
 		{[]string{"plan", "-set", "gossip_nodes=99"}, "invalid gossip_nodes 99: must be between 1 and 16"},
-		{[]string{"plan", "-set", "suspicion_mult=1", "-zones", "5", "-nodes", "4"}, "5 zones are too many"},
+		{[]string{"plan", "-set", "suspicion_mult=1", "-zones", "5", "-nodes", "4"}, "too many zones (5)"},
 		{[]string{"plan", "-compare", "loss=200%"}, `-compare: "200%" is not a share below 1`},
 		{[]string{"run", "-config", filepath.Join(t.TempDir(), "none.json"), "crash"}, "no such file"},
 		{[]string{"run", "-format", "xml", "crash"}, `"xml" is not one of text, json, csv`},

@@ -112,7 +112,7 @@ func (p *program) checkOverlap(c *cli.Context, charts ...chartFile) error {
 		}
 		if output.replacesResults() {
 			return badUsage(c, "%s %q would overwrite the results of a sweep; "+
-				"choose another name, or remove the file", output.role, output.path)
+				"choose another name or remove the file", output.role, output.path)
 		}
 		return nil
 	}

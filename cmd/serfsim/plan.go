@@ -9,9 +9,9 @@ import (
 func (p *program) planCommand() *cli.Command {
 	return &cli.Command{
 		Name: "plan", Usage: "estimate the behaviour of a cluster", UsageText: "serfsim plan [options]",
-		Description: "Estimates detection and event latency, false failures, and the traffic of each member.\n\n" +
-			"A plan measures like the scenarios idle, crash and event, and applies -for and -faults to each;\n" +
-			"see serfsim run -h. Its partitions come after the faults.\n\n" +
+		Description: "Estimates detection and event latency, false failures, and traffic per member.\n\n" +
+			"A plan combines the idle, crash and event scenarios, and applies -for and -faults to each;\n" +
+			"see serfsim run -h. Partitions are measured after the faults end.\n\n" +
 			"Example: serfsim plan -nodes 5000 -loss 1%\n" +
 			"         serfsim plan -nodes 1000 -compare probe_interval=2s",
 		Flags: paramFlags(), OnUsageError: p.usage,

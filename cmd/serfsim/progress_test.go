@@ -117,9 +117,9 @@ func TestIgnoredArgumentsAreNotedOnATerminal(t *testing.T) {
 
 func TestRepeatedListIsNotedOutsideATerminal(t *testing.T) {
 	for line, want := range map[string]string{
-		"run -nodes 3 -for 1s -set tolerated_pause=20s -set probe_timeout=250ms idle": "-set is repeated, so its earlier value is ignored; pass it once, with commas between",
-		"run -nodes 3 -for 1s -faults late --faults=slow idle":                        "-faults is repeated, so its earlier value is ignored; pass it once, with semicolons between",
-		"run -nodes 3 -for 1s -compare loss=1% -compare latency=2ms idle":             "-compare is repeated, so its earlier value is ignored; pass it once, with commas between",
+		"run -nodes 3 -for 1s -set tolerated_pause=20s -set probe_timeout=250ms idle": "-set was given more than once, so only the last value is used; pass it once, with commas between",
+		"run -nodes 3 -for 1s -faults late --faults=slow idle":                        "-faults was given more than once, so only the last value is used; pass it once, with semicolons between",
+		"run -nodes 3 -for 1s -compare loss=1% -compare latency=2ms idle":             "-compare was given more than once, so only the last value is used; pass it once, with commas between",
 	} {
 		status, out, errs := call(t, t.Context(), strings.Fields(line)...)
 		if status != 0 || !strings.Contains(strings.Join(strings.Fields(errs), " "), "note: "+want) || strings.Contains(out, "note:") {

@@ -107,7 +107,7 @@ func TestInvalidSweepsAreReported(t *testing.T) {
 		{statusFailed, other + ": experiment: sweep: ", []string{"sweep", other}},
 		{statusFailed, "another sweep or shard", []string{"sweep", "-to", other, file}},
 		{statusUsage, "specify the files to merge", []string{"merge"}},
-		{statusFailed, other + ": not a file with sweep results", []string{"merge", other}},
+		{statusFailed, other + ": not a sweep results file", []string{"merge", other}},
 	} {
 		status, _, errs := call(t, context.Background(), test.args...)
 		if status != test.status || !strings.Contains(errs, test.want) {
@@ -158,7 +158,7 @@ func TestSweepEndsWithARowForEachCombination(t *testing.T) {
 	if status != 0 || !regexp.MustCompile(`\n  500ms +\S+ s \(\S+ to \S+\).*\n  2s +\S+ s \(`).MatchString(table) {
 		t.Errorf("status %d: %s%s", status, out, errs)
 	}
-	if !strings.Contains(errs, "agents reject this: probe_timeout 500ms") {
+	if !strings.Contains(errs, "an agent would reject this: probe_timeout 500ms") {
 		t.Errorf("no note about the value that agents reject: %s", errs)
 	}
 	if b, err := os.ReadFile(filepath.Join(dir, "sweep-first_handler.svg")); !bytes.Contains(b, []byte("probe_interval (s)")) {
@@ -176,7 +176,7 @@ func TestSweepNotesValuesWithoutAnEffect(t *testing.T) {
 		`"probe_interval": []`:   "note: probe_interval has no values; the sweep uses its default\n",
 		`"loss": [ ]`:            "note: loss has no values; the sweep uses its default\n",
 		`"gossip_nodes": null`:   "note: gossip_nodes has no values; the sweep uses its default\n",
-		`"loss": [], "Loss": 0`:  "note: loss is repeated; the sweep uses only the last one\n",
+		`"loss": [], "Loss": 0`:  "note: loss appears more than once; the sweep uses only the last value\n",
 		`"loss": ["0%", "0.1%"]`: "",
 	} {
 		var out, errs bytes.Buffer

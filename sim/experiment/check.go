@@ -15,7 +15,7 @@ func (p *Params) check() error {
 	case !slices.Contains(Profiles, p.Profile):
 		return fmt.Errorf("unknown profile %q: use %s", p.Profile, strings.Join(Profiles, ", "))
 	case p.Nodes < 2 || p.Nodes > NodesMax:
-		return fmt.Errorf("%d members are not between 2 and %d", p.Nodes, NodesMax)
+		return fmt.Errorf("cluster size %d is not between 2 and %d", p.Nodes, NodesMax)
 	case p.Loss < 0 || p.Loss >= 1:
 		return fmt.Errorf("loss %g is not between 0 and 1", p.Loss)
 	}
@@ -25,7 +25,7 @@ func (p *Params) check() error {
 		}
 	}
 	if p.Nodes+p.spares() > NodesMax {
-		return fmt.Errorf("faults: replace may need more than %d hosts in all; replace fewer, or less often", NodesMax)
+		return fmt.Errorf("faults: replace may need more than %d hosts in total; replace fewer hosts, or replace them less often", NodesMax)
 	}
 	c := p.config()
 	if limit := c.UserEventSizeLimit - eventOverhead; p.EventBytes > 0 && p.EventBytes > limit {
@@ -40,7 +40,7 @@ func (p *Params) checkZones(t *FaultSpec) error {
 	case zone > p.Zones:
 		return fmt.Errorf("faults: %v: there is no zone %d; use -zones %[2]d or more", t.Kind, zone)
 	case t.Zone > 0 && t.Zone == t.ToZone:
-		return fmt.Errorf("faults: %v: zone and to-zone are both %d; use two zones", t.Kind, zone)
+		return fmt.Errorf("faults: %v: zone and to-zone are both %d; use two different zones", t.Kind, zone)
 	}
 	return nil
 }
@@ -51,7 +51,7 @@ func (p *Params) Check() error {
 		return err
 	}
 	if p.Zones > p.Nodes {
-		return fmt.Errorf("%d zones are too many for %d members", p.Zones, p.Nodes)
+		return fmt.Errorf("too many zones (%d) for %d members", p.Zones, p.Nodes)
 	}
 	for i := range p.Faults {
 		t := &p.Faults[i]

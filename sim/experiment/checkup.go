@@ -75,7 +75,7 @@ func runCheckup(kind checkupKind, seed uint64) (measured map[string]float64, vio
 		phase.run()
 		c.end()
 		if n := c.measured[phase.name+" Swim.SuspectApplied"] + c.measured[phase.name+" Failures"]; phase.clean && n > 0 {
-			c.World.Break("no-false-suspicion", fmt.Errorf("%v suspicions and failures without any fault, in phase %s", n, phase.name))
+			c.World.Break("no-false-suspicion", fmt.Errorf("%v suspicions and failures occurred without any fault in phase %s", n, phase.name))
 		}
 	}
 	return c.measured, c.World.Violation(), c.Err

@@ -54,7 +54,7 @@ func (s *faultSchedule) earlyEndNotes(what string) (notes []string) {
 		}
 		t, why := &s.params.Faults[k], s.overrun
 		if why == "" {
-			why = fmt.Sprintf("%s takes %v, which is longer than -for. To keep the fault until "+
+			why = fmt.Sprintf("%s takes %v, which is longer than -for. To keep the fault active until "+
 				"the end, use %s.", what, until-s.start, s.optionsToCover(t, until))
 		}
 		notes = append(notes, fmt.Sprintf("%s%q, because %s", report.EarlyEndNotePrefix, t, why))

@@ -101,7 +101,7 @@ func TestPlanSaysWhichPartsLackTheFaults(t *testing.T) {
 		"late at=1m40s": {true, true},
 	} {
 		r := runSmall(t, planScenario, "110s", faults)
-		if hasNote(r, "crashes takes only 1m30s") != want.crashes ||
+		if hasNote(r, "crash measurement takes only 1m30s") != want.crashes ||
 			hasNote(r, "measured after the faults") != want.partitions {
 			t.Errorf("%q: notes %q, want %+v", faults, r.Notes, want)
 		}

@@ -13,7 +13,7 @@ import (
 // withstands it. Such a fault is not an error, because a sweep can use it as its baseline.
 
 const (
-	whyNoPeers = "because its hosts include all those of to-zone; use zone to choose others"
+	whyNoPeers = "because it covers every host in to-zone; use zone to choose other hosts"
 	noPeers    = "has no effect, " + whyNoPeers
 )
 
@@ -37,9 +37,9 @@ func (s *faultSchedule) notes() (notes []string) {
 		case o.acted:
 			continue
 		case t.noHosts:
-			text = "has no effect, because it has no hosts."
+			text = "has no effect, because it does not select any hosts."
 		case o.obstacle == "":
-			text = "never began, because the run ended before its time."
+			text = "never began, because the run ended first."
 		case o.obstacle == noPeers && s.params.losesPackets(*t):
 			// Retransmissions were enabled before the draw happened to choose all hosts of to-zone.
 			text = "loses no packets, " + whyNoPeers + ". It still counts as injected, and its " +
@@ -69,7 +69,7 @@ func (s *faultSchedule) obstacle(f *sim.Fault) string {
 		return because + "a link has two ends; use hosts=2 or more"
 	case !slices.ContainsFunc(f.Hosts, func(i int) bool { return s.reachesAgent(f, i) }):
 		// A fault of the network can still hide the refusals of such a host.
-		return "affects no agent, because the agents that it needs are down or frozen"
+		return "affects no agent, because the agents it targets are down or frozen"
 	}
 	return ""
 }

@@ -52,17 +52,17 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 	r.Hash = w.Hash()
 	r.Figures = []Figure{
 		took.SlowestFigure("until a key is installed, used and the old one removed everywhere", "s").
-			As("rotation", "until a key is installed and used, and the old one removed, on all members"),
-		took.NineInTen("of nine in ten", "s").As("rotation_p90", "the same for 90 % of rotations"),
+			As("rotation", "until all members use only the new key"),
+		took.NineInTen("of nine in ten", "s").As("rotation_p90", "until all members use only the new key, 90th percentile"),
 		Figure{Name: "keys replaced", Value: float64(rotation.Finished)}.As("rotations", "key rotations"),
 		Figure{Name: "steps that were repeated, since a member was missing or did not answer", Value: float64(rotation.Retries)}.
-			As("rotation_retries", "steps repeated because members did not respond"),
+			As("rotation_retries", "steps retried because members did not respond"),
 		Figure{Name: "packets that could not be read for want of a key", Value: float64(w.Counts().Unreadable - before.Unreadable)}.
 			As("unreadable", "packets that could not be decrypted"),
 	}
 	r.Distributions = []Distribution{took.Distribution("Until a key is replaced", "s", len(took.Values)).As("rotation", "Time of a key rotation")}
 	if p.schedule.lostHost() {
-		r.Notes = append(r.Notes, "A fault has removed a member for good, so no further rotation can "+
+		r.Notes = append(r.Notes, "A fault removed a member for good, so no further rotation can "+
 			"finish. Unlike serf keys -rotate, this scenario also waits for members that have left.")
 	}
 	// If a member stays down until the end, only the fast rotations before its crash have a time.

@@ -19,7 +19,7 @@ func TestIgnoredSettingsGetANote(t *testing.T) {
 		p := Params{Nodes: 3, Seed: 1, For: time.Second, Profile: "lan", Latency: time.Millisecond, Formed: !s.Forms,
 			HashiCorp: 1, Settings: Settings{{Name: "probe_interval", Value: "5s"}}}
 		notes := runScenario(t, s.Run, p).Notes
-		if !slices.ContainsFunc(notes, func(n string) bool { return strings.Contains(n, "HashiCorp Serf ignore probe_interval=5s") }) {
+		if !slices.ContainsFunc(notes, func(n string) bool { return strings.Contains(n, "HashiCorp Serf's rules ignore probe_interval=5s") }) {
 			t.Errorf("%s: %q", s.Name, notes)
 		}
 	}

@@ -30,7 +30,7 @@ func (r *SwarmResult) Report(s *Swarm, took time.Duration) *Report {
 	add("trials in which an invariant broke", float64(len(r.Failed)), "", "violations", "trials that violated an invariant")
 	add("virtual time", r.Virtual.Hours(), "h", "virtual_time", "simulated time")
 	add("longest way from the last fault to agreement", r.SlowestCalm.Seconds(), "s", "agreement_max", "longest time from the last fault until all members agreed")
-	add("largest part of the time allowed for it", 100*r.ShareOfBound, "%", "agreement_share_max", "largest share of the time limit for this")
+	add("largest part of the time allowed for it", 100*r.ShareOfBound, "%", "agreement_share_max", "largest share of the agreement time limit used")
 	for _, kind := range slices.Sorted(maps.Keys(r.Faults)) {
 		add("faults drawn: "+kind, float64(r.Faults[kind]), "", "faults_"+chart.KeyOf(kind), "faults injected: "+kind)
 	}

@@ -57,7 +57,7 @@ func TestHeadingOfASweepNamesItsFixedParameters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = "2 combinations, seeds 1..2; in all of them: nodes 3, profile lan, latency 1ms, for 2s, faults late, probe_timeout 250ms"
+	const want = "2 combinations, seeds 1..2; common settings: nodes 3, profile lan, latency 1ms, for 2s, faults late, probe_timeout 250ms"
 	if overview.Setting != want {
 		t.Errorf("got %q, want %q", overview.Setting, want)
 	}
@@ -69,7 +69,7 @@ func TestHeadingOfASweepNamesItsFixedParameters(t *testing.T) {
 func TestFigureThatSomeSeedsLackGetsANote(t *testing.T) {
 	const text, name = `{"scenario": "crash", "seeds": "1..3", "nodes": 3, "for": "2s"}`, "reports of running members as failed, by all members"
 	_, notes := resumedNotes(t, text, name, "another figure")
-	if !slices.Contains(strings.Split(notes, "\n"), `The figure "`+name+`" covers only 2 of 3 seeds.`) {
+	if !slices.Contains(strings.Split(notes, "\n"), `The figure "failure reports about running members, from all members" covers only 2 of 3 seeds.`) {
 		t.Errorf("notes: %q", notes)
 	}
 }
@@ -131,5 +131,34 @@ func TestOldPartitionsAreOutdatedIfASideCanBeLost(t *testing.T) {
 		if strings.Contains(notes, "come from a version") != want {
 			t.Errorf("%s: notes %q, want a warning: %t", fault, notes, want)
 		}
+	}
+}
+
+func TestResultsWithAnEarlierWordingJoinNewOnes(t *testing.T) {
+	results := string(runSweep(t, `{"scenario": "faults", "seeds": "1..2", "nodes": [3, 4], "for": "2s", "faults": "kill; late hosts=0%"}`))
+	mixed := results
+	for current, earlier := range map[string]string{
+		`"text":"members affected by faults"`:        `"text":"members affected by them"`,
+		`,"text":"time to the first failure report"`: ``,
+		"because it does not select any hosts":       "because it has no hosts",
+	} {
+		if !strings.Contains(mixed, current) {
+			t.Fatalf("%s is missing from the results", current)
+		}
+		mixed = strings.Replace(mixed, current, earlier, 1)
+	}
+	page := func(results string) string {
+		overview, reports, err := Summarize(strings.NewReader(results))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var b strings.Builder
+		if err := WriteHTML(&b, append(reports, overview)...); err != nil {
+			t.Fatal(err)
+		}
+		return b.String()
+	}
+	if page(mixed) != page(results) {
+		t.Error("the wording of the first result changes the report")
 	}
 }

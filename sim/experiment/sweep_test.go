@@ -129,7 +129,7 @@ func TestInvalidStudySweepsAreRejected(t *testing.T) {
 		`{"study": "storm", "loss": "1%"}`:            "loss: not supported for studies",
 		`{"study": "storm", "nodes": [3]}`:            "cluster size 3 is not between 4 and 100000",
 		`{"study": "storm", "nodes": ["x"]}`:          `nodes: "x" is not a number`,
-		`{"study": "lifeguard", "runs": 101}`:         "101 runs are not between 0 and 100",
+		`{"study": "lifeguard", "runs": 101}`:         "run count 101 is not between 0 and 100",
 		`{"study": "storm", "charts": true}`:          "charts: not supported for studies",
 		`{"scenario": "crash", "runs": 3}`:            "runs and full are only for studies",
 		`{"scenario": "crash", "faults": ["melt"]}`:   `faults: unknown fault "melt"`,
@@ -240,7 +240,7 @@ func TestInvalidListsOfSettingsAreRejected(t *testing.T) {
 		`{"scenario": "crash", "probe_interval": "1s,suspicion_mult=5"}`:            "is not a duration",
 		`{"scenario": "crash", "probe_interval": {}}`:                               "probe_interval: {} is not a string",
 		`{"scenario": "crash", "probe-interval": "1s"}`:                             "probe_interval",
-		`{"scenario": "crash", "probe_interval": "1s", "set": "probe_interval=2s"}`: "probe_interval has its own list and is also in set",
+		`{"scenario": "crash", "probe_interval": "1s", "set": "probe_interval=2s"}`: "probe_interval is specified both as a field and in set",
 		`{"study": "storm", "probe_interval": ["1s", "2s"]}`:                        "probe_interval: not supported for studies",
 	} {
 		if _, err := ParseSweep(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {

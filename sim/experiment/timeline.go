@@ -196,8 +196,8 @@ func (t *timeline) agreement() chart.Chart {
 		s.Points = append(s.Points, chart.Point{X: l.at.Seconds(), Y: 100 * l.agreed})
 	}
 	return chart.Chart{Key: "convergence", Title: "Convergence", X: report.TimeAxis, Y: chart.Axis{Label: "correct entries in the member lists", Unit: "%", Free: true},
-		Series: []chart.Series{s}, Note: fmt.Sprintf("An entry is correct if it shows a running member as alive, or another one as not alive. "+
-			"The lists of up to %d members are observed every %v; shorter changes may be missing.", viewersMax, t.step)}
+		Series: []chart.Series{s}, Note: fmt.Sprintf("An entry is correct if it shows a running member as alive, or a stopped member as not alive. "+
+			"The lists of up to %d members are observed every %v; shorter-lived changes may be missed.", viewersMax, t.step)}
 }
 
 func (t *timeline) traffic() chart.Chart {
@@ -214,7 +214,7 @@ func (t *timeline) traffic() chart.Chart {
 		streams.Points = append(streams.Points, chart.Point{X: x, Y: float64(b.counts.WireStreamBytes-a.counts.WireStreamBytes) / each})
 	}
 	return chart.Chart{Key: "bandwidth", Title: "Bandwidth", X: report.TimeAxis, Y: chart.Axis{Label: "sent by each member", Unit: "B/s"},
-		Series: []chart.Series{packets, streams}, Note: "Packets include IP and UDP headers, streams do not. Both are compressed and encrypted."}
+		Series: []chart.Series{packets, streams}, Note: "Packets include IP and UDP headers; streams do not. Both are compressed and encrypted."}
 }
 
 func (t *timeline) falsePositives() chart.Chart {
@@ -223,7 +223,7 @@ func (t *timeline) falsePositives() chart.Chart {
 		s.Points = append(s.Points, chart.Point{X: l.at.Seconds(), Y: float64(l.counts.Accused - t.observations[0].counts.Accused)})
 	}
 	return chart.Chart{Key: "false_positives", Title: "Running members reported as failed", X: report.TimeAxis, Y: chart.Axis{Label: "reports of running members as failed"}, Steps: true,
-		Series: []chart.Series{s}, Note: "Counts one report for each member that makes it. Includes members that a fault affects, such as those that run but cannot be reached."}
+		Series: []chart.Series{s}, Note: "Each member's report counts separately. Includes members affected by a fault, such as those that are running but unreachable."}
 }
 
 // rows returns the hosts that get a row, in ascending order. Those that a fault has struck are
@@ -247,12 +247,12 @@ func (t *timeline) rows() (rows []int) {
 func (t *timeline) bands() chart.Bands {
 	rows := t.rows()
 	d := chart.Bands{Key: "members", Title: "Members over time", X: report.TimeAxis, End: t.observations[len(t.observations)-1].at.Seconds(), Levels: aliveLevels, Mark: "down or affected by a fault",
-		Note: "One row for each member. The colour shows for how many of the other members it is alive."}
+		Note: "One row for each member. The colour shows how many of the other members list it as alive."}
 	if hosts := t.world.Hosts(); hosts > len(t.viewers) {
-		d.Note += fmt.Sprintf(" Of %d members, %d have a row, and the lists of %d are observed.", hosts, len(rows), len(t.viewers))
+		d.Note += fmt.Sprintf(" Of %d members, %d are shown, as seen by %d observers.", hosts, len(rows), len(t.viewers))
 	}
 	if len(rows) < len(t.struck) && slices.Contains(t.struck, true) {
-		d.Note += " Members that were down or affected by a fault get a row first."
+		d.Note += " Members that were down or affected by a fault are shown in preference to others."
 	}
 	for _, i := range rows {
 		row := chart.Row{Name: t.world.Name(i)}

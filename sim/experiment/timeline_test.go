@@ -59,7 +59,7 @@ func TestTimelineIsBounded(t *testing.T) {
 	if n := len(r.Bands[0].Rows); n != rowsMax {
 		t.Errorf("%d rows", n)
 	}
-	if csv, want := r.Bands[0].CSV(nil), "Of 130 members, 100 have a row"; !strings.Contains(csv, want) {
+	if csv, want := r.Bands[0].CSV(nil), "Of 130 members, 100 are shown"; !strings.Contains(csv, want) {
 		t.Errorf("%q is missing from\n%.400s", want, csv)
 	}
 	if got := r.Bands[0].End; got != 600 {

@@ -20,7 +20,7 @@ var tracePage string
 const traceChangesMax = 500_000
 
 // ErrTraceTooLong means that a trace has too many changes for a page.
-var ErrTraceTooLong = errors.New("too many changes for a page; use fewer members or less time, or write JSON lines")
+var ErrTraceTooLong = errors.New("too many changes for a page; use fewer members or a shorter run, or write JSON lines")
 
 // TracePage collects a trace for an interactive page. The zero value is empty.
 type TracePage struct {

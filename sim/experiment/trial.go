@@ -162,7 +162,7 @@ func (t *Trial) String() string {
 
 func latencyText(n *sim.Network) string {
 	if n.LatencyTail > 0 {
-		return fmt.Sprintf("latency %v and %v more on average", n.LatencyMin, n.LatencyTail)
+		return fmt.Sprintf("latency %v plus %v on average", n.LatencyMin, n.LatencyTail)
 	}
 	return fmt.Sprintf("latency %v..%v", n.LatencyMin, n.LatencyMax)
 }

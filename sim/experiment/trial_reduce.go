@@ -161,7 +161,7 @@ func (o *Outcome) Explain() string {
 			o.Trial.Hosts, t.Hosts, len(o.Trial.numbers()), len(t.numbers()), t, least.Violation)
 	}
 	if timeline := least.Trial.Timeline(); timeline != "" {
-		fmt.Fprintf(&b, "\nfaults, with the time since the cluster was formed:\n%s", timeline)
+		fmt.Fprintf(&b, "\nfaults, timed from when the cluster formed:\n%s", timeline)
 	}
 	if names, lines := least.history(); len(lines) > 0 {
 		fmt.Fprintf(&b, "\nhistory of %s:\n%s\n", strings.Join(names, " and "), strings.Join(lines, "\n"))

@@ -41,11 +41,11 @@ func (c *bounded) See(s *Sight) error {
 		// One for each member, and a repeated death for those that have moved.
 		{"queued broadcasts", s.Stats.Swim.Queued, min(c.broadcasts, 2*c.hosts)},
 		{"open exchanges", s.Stats.Swim.Open, c.exchanges},
-		{"pings run for others", s.Stats.Swim.Serving, c.served},
+		{"proxied pings", s.Stats.Swim.Serving, c.served},
 		{"waiting inputs", s.Inbox, c.inbox},
 	} {
 		if held.n > held.most {
-			return fmt.Errorf("n%05d holds %d %s, the limit is %d", s.Host, held.n, held.what, held.most)
+			return fmt.Errorf("n%05d holds %d %s, but the limit is %d", s.Host, held.n, held.what, held.most)
 		}
 	}
 	return nil

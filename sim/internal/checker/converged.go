@@ -68,7 +68,7 @@ func agrees(viewer string, members []*eventbus.Member, hosts []Host, gone []even
 		switch {
 		case h.stays():
 			if status != eventbus.StatusAlive {
-				return fmt.Errorf("%s sees %s as %v, it is up", viewer, h.Name, status)
+				return fmt.Errorf("%s sees %s as %v, but it is up", viewer, h.Name, status)
 			}
 			if !maps.Equal(tags, h.Tags) {
 				return fmt.Errorf("%s sees %s with tags %v, not %v", viewer, h.Name, tags, h.Tags)
@@ -78,16 +78,16 @@ func agrees(viewer string, members []*eventbus.Member, hosts []Host, gone []even
 			}
 		case h.Up:
 			if status != eventbus.StatusLeft && status != eventbus.StatusNone {
-				return fmt.Errorf("%s sees %s as %v, it has left", viewer, h.Name, status)
+				return fmt.Errorf("%s sees %s as %v, but it has left", viewer, h.Name, status)
 			}
 		case status == eventbus.StatusNone:
 			// The host is down, and the viewer has removed it or never knew it.
 		case departed && gone[i] != eventbus.StatusNone && gone[i] != status:
-			return fmt.Errorf("%w: %s sees %s as %v, others as %v", ErrDepartureDiffers, viewer, h.Name, status, gone[i])
+			return fmt.Errorf("%w: %s sees %s as %v, but other members see it as %v", ErrDepartureDiffers, viewer, h.Name, status, gone[i])
 		case status == eventbus.StatusLeft && h.Left, status == eventbus.StatusFailed:
 			gone[i] = status
 		default:
-			return fmt.Errorf("%s sees %s as %v, it is down", viewer, h.Name, status)
+			return fmt.Errorf("%s sees %s as %v, but it is down", viewer, h.Name, status)
 		}
 	}
 	return nil

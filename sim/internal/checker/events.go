@@ -177,7 +177,7 @@ func (c *ExactlyOnceEvents) receive(d delivery, at int64) error {
 	for run := c.first[d.host].run; run > 0 && run < d.run; run++ {
 		before, ok := c.received[delivery{d.event, d.host, run}]
 		if ok && c.crashed[delivery{host: d.host, run: run}]-before > unwrittenMax {
-			return fmt.Errorf("n%05d received %q in the runs %d and %d", d.host, d.event, run, d.run)
+			return fmt.Errorf("n%05d received %q in runs %d and %d", d.host, d.event, run, d.run)
 		}
 	}
 	c.received[d] = at
@@ -209,7 +209,7 @@ func (c *ExactlyOnceEvents) Settled(cluster Cluster, due time.Duration) error {
 		}
 		for i := range cluster.Hosts() {
 			if c.misses(i, event, sent) {
-				return fmt.Errorf("%s never received %q, which n%05d sent at %.3f s, or a later event with its name",
+				return fmt.Errorf("%s never received %q, which n%05d sent at %.3f s, or a later event with the same name",
 					cluster.Host(i).Name, event, sent.host, float64(sent.at)/1e9)
 			}
 		}

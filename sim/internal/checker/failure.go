@@ -42,7 +42,7 @@ func (c *noFalseFailure) See(s *Sight) error {
 	case SawStatus:
 		healthy := !c.down[s.Member] && s.At > max(c.until[s.Member], c.until[s.Host])+c.lag
 		if c.calm && healthy && s.StatusIs == eventbus.StatusFailed {
-			return fmt.Errorf("n%05d reports n%05d as failed, which runs and can be reached", s.Host, s.Member)
+			return fmt.Errorf("n%05d reports n%05d as failed, although it is running and reachable", s.Host, s.Member)
 		}
 	}
 	return nil

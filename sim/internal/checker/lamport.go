@@ -48,7 +48,7 @@ func (c *lamportMonotone) See(s *Sight) error {
 		{"query", before.Query, s.Clocks.Query},
 	} {
 		if clock.is < clock.was && !(c.forged && clock.was-clock.is > lamport.AheadMax/2) {
-			return fmt.Errorf("the %s clock of n%05d ran from %d back to %d", clock.name, s.Host, clock.was, clock.is)
+			return fmt.Errorf("the %s clock of n%05d went backwards from %d to %d", clock.name, s.Host, clock.was, clock.is)
 		}
 		if clock.is > lamportEnd {
 			return fmt.Errorf("the %s clock of n%05d jumped to %d", clock.name, s.Host, clock.is)

@@ -10,7 +10,7 @@ func (keptNames) Name() string { return "kept-names" }
 
 func (keptNames) See(s *Sight) error {
 	if s.Kind == SawConflictLost {
-		return fmt.Errorf("n%05d gives up its name, which no other host has", s.Host)
+		return fmt.Errorf("n%05d gave up its name, although no other host uses it", s.Host)
 	}
 	return nil
 }

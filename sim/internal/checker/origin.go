@@ -25,7 +25,7 @@ func (c *verdictsHaveOrigins) See(s *Sight) error {
 	}
 	v := verdict{s.Member, s.Is.Incarnation}
 	if s.Message != nil && s.Was.There && s.Member != s.Host && !c.known[v] {
-		return fmt.Errorf("n%05d went from %v to %v on n%05d by a %v, and no other host had that state",
+		return fmt.Errorf("n%05d went from %v to %v on n%05d because of a %v, but no other host had that state",
 			s.Member, s.Was, s.Is, s.Host, s.Message)
 	}
 	c.known[v] = true

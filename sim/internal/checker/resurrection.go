@@ -66,7 +66,7 @@ func (c *noResurrection) record(s *Sight) error {
 	}
 	since, cold := c.cold[s.Member]
 	if cold && c.down[s.Member] && !s.Late && int64(s.At)-since > resurrectionGrace {
-		return fmt.Errorf("n%05d is down, no member has shown it as alive for %v s, and it is %v on n%05d",
+		return fmt.Errorf("n%05d is down and no member has shown it as alive for %v s, yet it is %v on n%05d",
 			s.Member, float64(int64(s.At)-since)/1e9, s.Is, s.Host)
 	}
 	c.hold(s.Member, s)

@@ -28,7 +28,7 @@ func (c *timeInSpan) See(s *Sight) error {
 	}
 	least, most := c.cluster.EventAge(s.Host, s.Event)
 	if age := s.At - sent.at; age+ageRounding < least || s.At-most > c.latest(sent) {
-		return fmt.Errorf("n%05d takes %q for %v to %v old, but it was sent %v ago", s.Host, s.EventID(), least, most, age)
+		return fmt.Errorf("n%05d estimates that %q is %v to %v old, but it was sent %v ago", s.Host, s.EventID(), least, most, age)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func writeGroup(b *strings.Builder, group []*Report, heading string) {
 	}
 	shown := group[:min(len(group), besideMax)]
 	if len(shown) < len(group) {
-		fmt.Fprintf(b, "<p class=\"note\">The charts show the first %d of %d variants. The table has all.</p>\n", len(shown), len(group))
+		fmt.Fprintf(b, "<p class=\"note\">The charts show the first %d of %d variants. The table lists all of them.</p>\n", len(shown), len(group))
 	}
 	writeCharts(b, "Distributions", distributionCharts(shown))
 	writeCharts(b, "Charts", mergedCharts(shown))
@@ -77,7 +77,7 @@ const headsMax = 3
 // writeHeads writes the settings of the reports.
 func writeHeads(b *strings.Builder, group []*Report) {
 	if len(group) > headsMax {
-		fmt.Fprintf(b, "<details><summary>Settings of the %d variants</summary>\n", len(group))
+		fmt.Fprintf(b, "<details><summary>Settings for the %d variants</summary>\n", len(group))
 		defer b.WriteString("</details>\n")
 	}
 	for _, r := range group {
@@ -251,7 +251,7 @@ func distributionCharts(group []*Report) (list []chart.Chart) {
 					Y: chart.Axis{Label: "cumulative share", Unit: "%"}})
 			}
 			if len(d.Values) < d.Count {
-				list[k].Note = fmt.Sprintf("A line shows at most %d of the measured values, evenly spaced.", distributionMax)
+				list[k].Note = fmt.Sprintf("Each line shows at most %d of the measured values, evenly spaced.", distributionMax)
 			}
 			list[k].Series = append(list[k].Series, d.steps(cmp.Or(r.Variant, "measured")))
 		}

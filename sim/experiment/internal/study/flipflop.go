@@ -62,7 +62,7 @@ func alternate(w *sim.World, hosts []int) {
 
 func planFlipflop(s Setup) *work {
 	runs, sizes := s.runs(2, 10), s.sizes(1000)
-	r := &report.Report{Name: "flipflop", Title: "Members with an unstable network", Setting: fmt.Sprintf("profile lan, one member in %d faulty for %v; runs for each fault: %d; seed %d",
+	r := &report.Report{Name: "flipflop", Title: "Members with an unstable network", Setting: fmt.Sprintf("profile lan, one member in %d faulty for %v; runs per fault: %d; seed %d",
 		flipflopShare, flipflopFor, runs, s.Seed)}
 	var jobs []job
 	found := make([][]flipflop, 0, len(sizes)*len(flipflopKinds))
@@ -77,10 +77,10 @@ func planFlipflop(s Setup) *work {
 			}
 		}
 	}
-	r.Notes = append(r.Notes, "The Rapid paper (ATC'18) shows that memberlist repeatedly removes such members and adds them again. It has only curves, so there are no values to "+
+	r.Notes = append(r.Notes, "The Rapid paper (ATC'18) shows that memberlist repeatedly removes such members and adds them again. It gives only graphs, so there are no values to "+
 		"compare with.",
-		"The study drops 80 % of the packets in both directions, and the paper in only one: outgoing packets according to its text, and incoming ones according to the "+
-			"caption of its figure 10. The faults one-way and deaf drop one direction"+
+		"This study drops 80 % of packets in both directions, but the paper does so in only one: outgoing according to its text, or incoming according to the caption "+
+			"of Figure 10. The one-way and deaf faults drop packets in one direction"+
 			report.CommandPrefix+`serfsim run -nodes 1000 -for 200s -faults "one-way hosts=10 share=80% for=200s" faults`)
 	return &work{jobs, func() *report.Report {
 		for i, list := range found {
@@ -110,10 +110,10 @@ func flipflopFigures(r *report.Report, list []flipflop, nodes, kind int) {
 		return f.As(fmt.Sprintf("%s_%s_%d", key, k.key, nodes), fmt.Sprintf("%d members, %s: %s", nodes, k.text, text))
 	}
 	r.Figures = append(r.Figures,
-		describe(faulty.Figure("times that a member calls one in trouble failed"+of, ""), "failures", "failures of a faulty member that each member reports"),
-		describe(returns.Figure("times that it sees one come back"+of, ""), "returns", "returns of a faulty member that each member reports"),
-		describe(healthy.Figure("times that a healthy member calls a healthy one failed"+of, ""), "false_failures", "failures of healthy members that each healthy member reports"),
-		describe(victims.Figure("healthy members that healthy ones called failed"+of, ""), "failed_healthy_members", "healthy members that healthy ones report as failed"))
+		describe(faulty.Figure("times that a member calls one in trouble failed"+of, ""), "failures", "times each member reports a faulty member as failed"),
+		describe(returns.Figure("times that it sees one come back"+of, ""), "returns", "times each member reports that a faulty member is back"),
+		describe(healthy.Figure("times that a healthy member calls a healthy one failed"+of, ""), "false_failures", "times each healthy member reports a healthy member as failed"),
+		describe(victims.Figure("healthy members that healthy ones called failed"+of, ""), "failed_healthy_members", "healthy members reported as failed by other healthy members"))
 }
 
 func (f *flipflop) run(ctx context.Context, seed uint64, nodes, kind int) error {

@@ -13,7 +13,7 @@ import (
 )
 
 var hardeningStudy = Study{
-	Name: "hardening", Synopsis: "detection of crashes and delivery of events with and without each hardening rule; none may delay them by more than 2 %",
+	Name: "hardening", Synopsis: "crash detection and event delivery with and without each hardening rule; none may delay them by more than 2 %",
 	RunsMax: 100_000, plan: func(s Setup) *work { return planRules(s, hardenings) },
 }
 
@@ -48,8 +48,8 @@ func (p *hardeningPairs) idle() bool { return p.Unequal == 0 && len(p.Times[0].o
 
 func planRules(s Setup, rules []hardening) *work {
 	runs := s.runs(400, 2000)
-	r := &report.Report{Name: "hardening", Title: "Delays by hardening rules"}
-	r.Setting = fmt.Sprintf("profile lan, latency 0.2 ms to 0.8 ms, %d events and a crash in each run; up to %d pairs of runs with equal seeds for each rule, "+
+	r := &report.Report{Name: "hardening", Title: "Delays caused by hardening rules"}
+	r.Setting = fmt.Sprintf("profile lan, latency 0.2 ms to 0.8 ms, %d events and a crash in each run; up to %d pairs of runs per rule, each pair sharing a seed, "+
 		"more with fewer than %d members; seed %d", hardeningEvents, runs, hardeningLarge, s.Seed)
 	var cells []*hardeningCell
 	var jobs []job
@@ -60,10 +60,10 @@ func planRules(s Setup, rules []hardening) *work {
 			jobs = append(jobs, job{c.condition.String(), float64(n), func(ctx context.Context) error { return c.compare(ctx, s.Seed, c.runsOf(runs), rules) }, c})
 		}
 	}
-	r.Notes = append(r.Notes, "The columns off and on show two values. The first is the median for crashes, and for events the mean without the slowest tenth, because their times are "+
+	r.Notes = append(r.Notes, "The off and on columns each show two values. For crashes, the first is the median; for events, it is the mean excluding the slowest tenth, because event times are "+
 		"multiples of the gossip interval. The second is the 90th percentile. The ratio has a 95 % confidence interval. \"Not slower\" means that its upper bound is at most 1.02.",
-		fmt.Sprintf("In identical runs, all packets are sent at the same times with and without the rule. After %d identical pairs, the comparison ends.", hardeningEqual),
-		"Rules for streams, RPC, event handlers, files and keys are not simulated. The tests of the agent and make lab cover them.")
+		fmt.Sprintf("In identical runs, all packets are sent at the same times with and without the rule. The comparison stops after %d identical pairs.", hardeningEqual),
+		"Rules for streams, RPC, event handlers, files and keys are not simulated. The agent's tests and make lab cover them.")
 	return &work{jobs, func() *report.Report {
 		rng := rand.New(rand.NewPCG(s.Seed, 0))
 		for i := range rules {
@@ -195,7 +195,7 @@ func watchedTable(r *report.Report, cells []*hardeningCell) {
 		}
 		t.Rows = append(t.Rows, []string{rule.text, fmt.Sprint(acted), fmt.Sprint(runs), verdict})
 		r.Figures = append(r.Figures, report.Figure{Name: "times that it acted: " + rule.name, Value: float64(acted)}.
-			As(rule.key, rule.text+": number of times that this had an effect"))
+			As(rule.key, rule.text+": number of times this rule took effect"))
 	}
 	r.Tables = append(r.Tables, t)
 }

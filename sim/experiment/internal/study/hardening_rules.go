@@ -21,7 +21,7 @@ type hardening struct {
 var hardenings = []hardening{
 	{
 		name: "whom nobody hears is probed first",
-		key:  "stalest_first", text: "The member with the oldest contact is probed first",
+		key:  "stalest_first", text: "The member heard from least recently is probed first",
 		off: func(o *sim.Options) { o.Cluster.Swim.ProbeStalest = false },
 	},
 	{
@@ -31,7 +31,7 @@ var hardenings = []hardening{
 	},
 	{
 		name: "no verdicts on what fell due while the process stood still",
-		key:  "stall", text: "Probes and suspicions that ended during a process stall give no verdict",
+		key:  "stall", text: "Probes and suspicions that expire during a process stall are inconclusive",
 		off: func(o *sim.Options) { o.Cluster.Swim.Variant.TrustLate = true },
 	},
 	{
@@ -41,27 +41,27 @@ var hardenings = []hardening{
 	},
 	{
 		name: "refutations are told twice as often",
-		key:  "refutations", text: "A refutation is sent again to a member that has missed it",
+		key:  "refutations", text: "A refutation is resent to a member that missed it",
 		off: func(o *sim.Options) { o.Cluster.Swim.Variant.RefutationsEqual = true },
 	},
 	{
 		name: "who may have missed news asks soon",
-		key:  "early_push_pulls", text: "Differences in digests, and many joins, start early push/pulls",
+		key:  "early_push_pulls", text: "Digest mismatches and bursts of joins trigger early push/pulls",
 		off: func(o *sim.Options) { o.Cluster.Swim.Variant.PushPullsOnTime = true },
 	},
 	{
 		name: "events wait for their forerunners",
-		key:  "reorder_buffer", text: "User events wait for missing earlier ones",
+		key:  "reorder_buffer", text: "User events wait for missing earlier events",
 		off: func(o *sim.Options) { o.Cluster.EventOrderWait = 0 },
 	},
 	{
 		name: "events wait for the first push/pull",
-		key:  "startup_buffer", text: "User events and queries wait for the first push/pull after a start",
+		key:  "startup_buffer", text: "User events and queries wait for the first push/pull after startup",
 		off: func(o *sim.Options) { o.Cluster.EventHold = 0 },
 	},
 	{
 		name: "padding is refused, nonces are remembered",
-		key:  "replay", text: "Repeated encrypted packets are dropped",
+		key:  "replay", text: "Replayed encrypted packets are dropped",
 		added: true,
 		off:   func(o *sim.Options) { o.Direct, o.ReplayWindow = false, replayWindow },
 	},

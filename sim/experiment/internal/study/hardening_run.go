@@ -49,9 +49,9 @@ var hardeningTimes = [...]struct {
 	key, text string
 	of        statistic
 }{
-	{"crash until the first knows", "first_report", "crash until first report", median},
-	{"crash until all know", "last_report", "crash until all reported it", median},
-	{"event until all have heard it", "event_last", "event until all have it", middleMean},
+	{"crash until the first knows", "first_report", "crash to first report", median},
+	{"crash until all know", "last_report", "crash to last report", median},
+	{"event until all have heard it", "event_last", "event to last delivery", middleMean},
 }
 
 // hardeningRun is the result of one run, with one crash and several events.

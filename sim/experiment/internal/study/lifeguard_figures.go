@@ -60,10 +60,10 @@ func lifeguardFigures(r *report.Report, f flavour, g *lifeguardGrid, points []li
 	}
 	lifeguardCounts(r, g, points)
 	lifeguardCharts(r, g, points)
-	r.Notes = append(r.Notes, "A false positive is a report of a member as failed that is not blocked. Percentages compare sums over all runs. All variants block the same members. "+
+	r.Notes = append(r.Notes, "A false positive is a failure report about a member that is not blocked. Percentages compare sums over all runs. All variants block the same members. "+
 		"The confidence intervals treat the combinations as a random sample, so they are wider than necessary for these combinations.")
 	if f == flavourReference {
-		r.Notes = append(r.Notes, "The expected values are for the rules of the paper.")
+		r.Notes = append(r.Notes, "The expected values apply to the paper's rules.")
 	}
 }
 
@@ -96,7 +96,7 @@ func lifeguardCounts(r *report.Report, g *lifeguardGrid, points []lifeguardPoint
 			As(fmt.Sprintf("swim_blocked_%d", c), fmt.Sprintf("SWIM, %d blocked: false positives per run", c)))
 		if of.whole > 0 {
 			r.Figures = append(r.Figures, of.figure("their share of all of SWIM's").
-				As(fmt.Sprintf("swim_share_blocked_%d", c), fmt.Sprintf("SWIM, %d blocked: share of all false positives of SWIM", c)).
+				As(fmt.Sprintf("swim_share_blocked_%d", c), fmt.Sprintf("SWIM, %d blocked: share of all SWIM false positives", c)).
 				Expect(100*lifeguardByBlocked[c]/published, lifeguardSource+", read from a figure"))
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 var stormStudy = Study{
-	Name: "storm", Synopsis: "100 and 1,000 members (up to 10,000 with -full) join one seed at the same time: time until they agree, and cluster sizes seen meanwhile",
+	Name: "storm", Synopsis: "100 and 1,000 members (up to 10,000 with -full) join one seed at the same time: time until they agree, and cluster sizes seen along the way",
 	RunsMax: 10_000, plan: planStorm,
 }
 
@@ -60,9 +60,9 @@ func planStorm(s Setup) *work {
 			jobs = append(jobs, job{fmt.Sprintf("%d join", n), float64(n * n), func(ctx context.Context) error { return f.run(ctx, sim.Mix(s.Seed, n, k)) }, f})
 		}
 	}
-	r.Notes = append(r.Notes, "The Rapid paper (ATC'18) started the members within a few seconds, on shared machines. Its value for memberlist includes the time for this. "+
+	r.Notes = append(r.Notes, "The Rapid paper (ATC'18) started the members within a few seconds, on shared machines. Its value for memberlist includes this startup time. "+
 		"Here, all members start together, and hosts respond immediately.",
-		"The study counts the sizes every 100 ms, and the paper once a second. The scenario storm counts like the paper, and can also use the rules of HashiCorp Serf"+
+		"This study samples the sizes every 100 ms; the paper does so once a second. The storm scenario samples like the paper, and can also use HashiCorp Serf's rules"+
 			report.CommandPrefix+"serfsim run -nodes 1000 -compare hashicorp=100% storm")
 	return &work{jobs, func() *report.Report {
 		curves := chart.Chart{Key: "entries_that_members_have_of_each_other", Title: "Completeness of the member tables",
@@ -100,7 +100,7 @@ func stormFigures(r *report.Report, runs []storm) {
 	}
 	whole := describe(agreed.Figure(fmt.Sprintf("until %d agree", n), "s"), "agreement", "until all agree")
 	if published, known := stormPublished[n]; known {
-		whole = whole.Expect(published, "average bootstrap of memberlist in Rapid, ATC'18, section 7")
+		whole = whole.Expect(published, "memberlist's average bootstrap time in Rapid, ATC'18, section 7")
 	}
 	name := func(format string) string { return fmt.Sprintf(format, n) }
 	seen := describe(sizes.Figure(name("different sizes reported on the way to %d"), ""), "sizes", "different cluster sizes seen before they agree")
@@ -110,9 +110,9 @@ func stormFigures(r *report.Report, runs []storm) {
 	r.Figures = append(r.Figures, whole,
 		describe(half.Figure(name("until %d have half of all entries"), "s"), "half_entries", "until the member tables have half of all entries"),
 		seen,
-		describe(packets.Figure(name("packets that one of %d sent"), ""), "packets", "packets sent by each"),
-		describe(streams.Figure(name("what one of %d sent in streams"), "MB"), "streams", "sent in streams by each"),
-		describe(failures.Figure(name("times that one of %d was called failed"), ""), "failures", "reports of running members as failed"))
+		describe(packets.Figure(name("packets that one of %d sent"), ""), "packets", "packets sent per member"),
+		describe(streams.Figure(name("what one of %d sent in streams"), "MB"), "streams", "data sent in streams per member"),
+		describe(failures.Figure(name("times that one of %d was called failed"), ""), "failures", "failure reports about running members"))
 }
 
 func (f *storm) run(ctx context.Context, seed uint64) error {

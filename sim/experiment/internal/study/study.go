@@ -71,7 +71,7 @@ func (s *Study) check(setup *Setup) error {
 		}
 	}
 	if most := s.RunsMax / max(1, len(setup.Nodes)); setup.Runs < 0 || setup.Runs > most {
-		return fmt.Errorf("%d runs are not between 0 and %d", setup.Runs, most)
+		return fmt.Errorf("run count %d is not between 0 and %d", setup.Runs, most)
 	}
 	return setting.CheckTogether(setup.Settings.Tuned(membership.DefaultLAN()))
 }

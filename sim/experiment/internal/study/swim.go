@@ -46,7 +46,7 @@ func planSWIM(s Setup) *work {
 	crashes := s.runs(4000, 16000)
 	updates, groups := max(5, crashes/200), max(5, crashes/40)
 	r.Setting = fmt.Sprintf("protocol period %v, one indirect ping, updates only in pings and acks; "+
-		"%d silent hosts and %d updates with each size, %d groups with packet loss; seed %d", swimPeriod, crashes, updates, groups, s.Seed)
+		"%d silent hosts and %d updates per cluster size, %d groups with packet loss; seed %d", swimPeriod, crashes, updates, groups, s.Seed)
 	var jobs []job
 	sizes := make([]swimSize, 0, len(swimSizes))
 	for _, n := range s.sizes(swimSizes...) {
@@ -97,8 +97,8 @@ func swimFigures(r *report.Report, sizes []swimSize) {
 		if len(f.updates.All.Values) > 0 {
 			r.Figures = append(r.Figures,
 				report.Figure{Name: fmt.Sprintf("packets that a member of %d sends", f.nodes), Value: f.updates.Load, Unit: "1/period"}.
-					As(fmt.Sprintf("packets_%d", f.nodes), fmt.Sprintf("%d members: packets sent by each", f.nodes)).
-					Expect(2, "one ping and one ack with any size, SWIM §3"))
+					As(fmt.Sprintf("packets_%d", f.nodes), fmt.Sprintf("%d members: packets sent per member", f.nodes)).
+					Expect(2, "one ping and one ack at any size, SWIM §3"))
 		}
 	}
 	for i := range sizes {
@@ -112,13 +112,13 @@ func swimFigures(r *report.Report, sizes []swimSize) {
 					Expect(math.Log(n-1)/2, "contact rate 2, SWIM §4.1"),
 				f.updates.All.Figure(fmt.Sprintf("until all %d do", f.nodes), "periods").
 					As(fmt.Sprintf("update_all_%d", f.nodes), fmt.Sprintf("%d members: from an update until all have it", f.nodes)).
-					Expect(math.Log(2*n*(n-1))/2, "contact rate 2, until it is missing at less than half a member"))
+					Expect(math.Log(2*n*(n-1))/2, "contact rate 2, until less than half a member is expected to be missing it"))
 		}
 	}
 	if slope, share := fit.slope(); len(fit.x) > 2 {
 		r.Figures = append(r.Figures,
 			report.Figure{Name: "what the time to half grows by when the size grows e-fold", Value: slope, Unit: "periods"}.
-				As("update_half_slope", "increase of the time until half have an update, per ln(size)").
+				As("update_half_slope", "increase in the time until half have an update, per ln(size)").
 				Expect(0.5, "logistic growth with contact rate 2"),
 			report.Figure{Name: "the share of that time's variance that log n explains", Value: share}.
 				As("update_half_r2", "coefficient of determination (R²) of this fit"))
@@ -128,7 +128,7 @@ func swimFigures(r *report.Report, sizes []swimSize) {
 	r.Notes = append(r.Notes,
 		"The analysis in the SWIM paper assumes large groups in which each probe goes to a random member. Here, as in SWIM §4.3, each member probes all others once in "+
 			"random order, and then starts again. Small groups therefore detect a silent host earlier. The expected values include this effect.",
-		"The analysis of updates assumes no transmit limit. To approximate that, they are sent 4·⌈log10(n+1)⌉ times; the experiment with packet loss has the paper's factor 3.")
+		"The analysis of updates assumes no transmit limit. To approximate that, updates are sent 4·⌈log10(n+1)⌉ times; the experiment with packet loss uses the paper's factor of 3.")
 }
 
 // swimChart draws the figures with a key and their expected values over the cluster size.

@@ -129,7 +129,7 @@ func (v *lossyVariant) addFigure(r *report.Report, sizes report.Sample) {
 		return
 	}
 	f := sizes.Figure(fmt.Sprintf("members of %d left after %v with 10 %% loss: %s", lossyMembers, lossyEnd, v.name), "").
-		As(v.key, fmt.Sprintf("10 %% loss, %s: members of %d that are up after %v", v.text, lossyMembers, lossyEnd))
+		As(v.key, fmt.Sprintf("10 %% loss, %s: members out of %d still up after %v", v.text, lossyMembers, lossyEnd))
 	r.Figures = append(r.Figures, f.Expect(v.published, "SWIM §5"))
 }
 
@@ -149,9 +149,9 @@ func (g *lossyGroups) figures(r *report.Report) {
 			variant.paper.addFigure(r, paper)
 		}
 	}
-	r.Notes = append(r.Notes, fmt.Sprintf("With packet loss, one member joins every %v, and stops as soon as any member marks it as failed. The text of the SWIM paper does not state the time "+
+	r.Notes = append(r.Notes, fmt.Sprintf("With packet loss, one member joins every %v, and stops as soon as any member marks it as failed. The SWIM paper's text does not state the time "+
 		"between joins. Its basic protocol announces failures by multicast, which is not simulated; one variant sends each update once instead.", lossyPause),
-		"The paper's transmit limit is 3·⌈log(n+1)⌉, and its suspicion timeout is as many periods; the base 10 of the logarithm is an assumption. "+
+		"The paper's transmit limit is 3·⌈log(n+1)⌉, and its suspicion timeout is the same number of periods; the logarithm is assumed to be base 10. "+
 			"The paper also limits a message to six updates, which is not simulated. The agent's transmit limit is 4·⌈log10(n+1)⌉.")
 }
 

@@ -20,7 +20,7 @@ func ParseSeeds(s string) (from, to uint64, err error) {
 		to, err = strconv.ParseUint(b, 10, 64)
 	}
 	if err != nil || to < from || to-from >= seedsMax {
-		return 0, 0, fmt.Errorf("invalid seeds %q: want for example 7 or 1..200", s)
+		return 0, 0, fmt.Errorf("invalid seeds %q: want a number or range, such as 7 or 1..200", s)
 	}
 	return from, to, nil
 }

@@ -77,7 +77,7 @@ func (s *Sweep) checkSetOnce() error {
 		list, _ := setting.Parse(text) // the caller has checked it
 		for _, one := range list {
 			if slices.ContainsFunc(s.settings, func(a axis) bool { return a.Name == one.Name }) {
-				return fmt.Errorf("%s has its own list and is also in set; remove one of them", one.Name)
+				return fmt.Errorf("%s is specified both as a field and in set; remove one of them", one.Name)
 			}
 		}
 	}

@@ -19,7 +19,7 @@ func ParseShard(s string) (Shard, error) {
 	index, err := strconv.Atoi(a)
 	of, err2 := strconv.Atoi(b)
 	if err != nil || err2 != nil || index < 1 || of < index || of > shardsMax {
-		return Shard{}, fmt.Errorf("invalid shard %q: want 1/8 to 8/8, for example", s)
+		return Shard{}, fmt.Errorf("invalid shard %q: want a value such as 1/8 or 8/8", s)
 	}
 	return Shard{index, of}, nil
 }
@@ -87,7 +87,7 @@ func ShardFromEnvironment(of int, lookup func(name string) (string, bool)) (Shar
 		case shards == 0:
 			return Shard{}, fmt.Errorf("%s is %d, but the number of jobs is unknown: use -shard auto/8, for example", j.index, index)
 		case s.Index < 1 || s.Index > s.Of:
-			return Shard{}, fmt.Errorf("%s is %d, which is not one of %d jobs that start at %d", j.index, index, shards, first)
+			return Shard{}, fmt.Errorf("%s is %d, which is out of range for %d jobs numbered from %d", j.index, index, shards, first)
 		}
 		return s, nil
 	}

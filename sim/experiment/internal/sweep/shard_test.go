@@ -37,7 +37,7 @@ func TestShardFromSchedulerEnvironment(t *testing.T) {
 		{"SLURM_ARRAY_TASK_ID=3 SLURM_ARRAY_TASK_COUNT=4 SLURM_ARRAY_TASK_MIN=0", 0, "4/4"},
 		{"JOB_COMPLETION_INDEX=0", 8, "1/8"},
 		{"JOB_COMPLETION_INDEX=0", 0, "error: the number of jobs is unknown: use -shard auto/8"},
-		{"JOB_COMPLETION_INDEX=8", 8, "error: which is not one of 8 jobs that start at 0"},
+		{"JOB_COMPLETION_INDEX=8", 8, "error: which is out of range for 8 jobs numbered from 0"},
 		{"AWS_BATCH_JOB_ARRAY_INDEX=7 AWS_BATCH_JOB_ARRAY_SIZE=8", 0, "8/8"},
 		{"AWS_BATCH_JOB_ARRAY_INDEX=7", 16, "8/16"},
 		{"SGE_TASK_ID=1 SGE_TASK_FIRST=1 SGE_TASK_LAST=5", 0, "1/5"},

@@ -21,7 +21,7 @@ func (s *Sweep) completeStudy() error {
 	case !found:
 		return fmt.Errorf("unknown study %q; see serfsim list", s.Study)
 	case s.from != s.to:
-		return errors.New("seeds: a study takes one seed; use runs for more runs")
+		return errors.New("seeds: a study takes one seed; set runs to increase the number of runs")
 	case s.Charts:
 		return errors.New("charts: not supported for studies, which always have the same charts")
 	}
@@ -85,7 +85,7 @@ func (s *Sweep) summarizeStudy(lines *lineReader) (*report.Report, error) {
 			continue
 		}
 		if err := s.study.Restore(r.Point, r.Run); err != nil || r.What != name {
-			return nil, fmt.Errorf("experiment: sweep: results: point %d is not the run %q of study %s", r.Point, name, s.Study)
+			return nil, fmt.Errorf("experiment: sweep: results: point %d is not run %q of study %s", r.Point, name, s.Study)
 		}
 		completed++
 	}

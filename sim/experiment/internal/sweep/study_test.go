@@ -56,7 +56,7 @@ func TestIncompleteStudyIsReportedAsPartial(t *testing.T) {
 		t.Errorf("got %+v, %v", reports, err)
 	}
 	other := bytes.Replace(whole, []byte(`"what":"8 join"`), []byte(`"what":"9 join"`), 1)
-	if _, _, err := Summarize(bytes.NewReader(other), sums); err == nil || !strings.Contains(err.Error(), `point 0 is not the run "8 join" of study storm`) {
+	if _, _, err := Summarize(bytes.NewReader(other), sums); err == nil || !strings.Contains(err.Error(), `point 0 is not run "8 join" of study storm`) {
 		t.Errorf("the result of another run was accepted: %v", err)
 	}
 }

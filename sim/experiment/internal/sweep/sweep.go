@@ -82,7 +82,7 @@ func (v *values) UnmarshalJSON(b []byte) error {
 		list = []json.RawMessage{b}
 	}
 	if len(list) > valuesMax {
-		return fmt.Errorf("%d values for one parameter are more than the limit of %d", len(list), valuesMax)
+		return fmt.Errorf("%d values for one parameter exceed the limit of %d", len(list), valuesMax)
 	}
 	*v = nil
 	for _, item := range list {

@@ -121,7 +121,7 @@ func TestMergeRejectsIncompleteSweeps(t *testing.T) {
 				return append(lines[0], lines[2]...)
 			})}},
 		{"f1/1: unexpected data", []File{torn(read("1/1", smallSweep), func(b []byte) []byte { return append(b, "x\n"...) })}},
-		{"not a file with sweep results", []File{{"x", strings.NewReader("hello\n")}}},
+		{"not a sweep results file", []File{{"x", strings.NewReader("hello\n")}}},
 	} {
 		if _, err := Merge(&bytes.Buffer{}, test.files, sums); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got %v, want %q", err, test.want)
@@ -154,7 +154,7 @@ func TestSweepResumesAfterCompletedPoints(t *testing.T) {
 		t.Error("an unrelated file would be overwritten")
 	}
 	if _, _, err := s.Done(bytes.NewReader(whole), Shard{1, 2}); err == nil || !strings.Contains(err.Error(), "another sweep or shard") {
-		t.Errorf("results of another shard: %v", err)
+		t.Errorf("results from another shard: %v", err)
 	}
 }
 

@@ -47,7 +47,7 @@ func (s *Sweep) tables(found []*summary) (tables []report.Table, notes []string)
 		return nil, nil
 	}
 	var columns []column
-	equal := report.Table{Title: "Equal in all combinations", Head: []string{"figure", "value"}}
+	equal := report.Table{Title: "Same in all combinations", Head: []string{"figure", "value"}}
 	for _, c := range columnsOf(found) {
 		if c.varies(found) {
 			columns = append(columns, c)
@@ -56,7 +56,7 @@ func (s *Sweep) tables(found []*summary) (tables []report.Table, notes []string)
 		}
 	}
 	if incomplete > 0 {
-		notes = append(notes, fmt.Sprintf("%d of %d combinations lack the results of some seeds.", incomplete, len(found)))
+		notes = append(notes, fmt.Sprintf("%d of %d combinations are missing results for some seeds.", incomplete, len(found)))
 	}
 	parts := slices.Collect(slices.Chunk(columns, tableFigures))
 	for i, part := range parts {
@@ -82,7 +82,7 @@ func columnsOf(found []*summary) (columns []column) {
 			k := slices.IndexFunc(columns, func(c column) bool { return c.name == f.Name })
 			if k < 0 {
 				k = len(columns)
-				columns = append(columns, column{name: f.Name, label: report.Standalone(f.Label()), figures: slices.Repeat([]report.Figure{{Value: math.NaN()}}, len(found))})
+				columns = append(columns, column{name: f.Name, label: f.Label(), figures: slices.Repeat([]report.Figure{{Value: math.NaN()}}, len(found))})
 			}
 			columns[k].figures[i] = sum.figure(f)
 		}
