@@ -101,7 +101,7 @@ func TestInterruptBeforeMeasurementIsAnError(t *testing.T) {
 
 func TestIgnoredArgumentsAreNotedOnATerminal(t *testing.T) {
 	for line, want := range map[string]string{
-		"run -nodes 3 --nodes=4 -for 1s idle": "note: -nodes is repeated",
+		"run -nodes 3 --nodes=4 -for 1s idle": "note: -nodes was given more than once",
 		"list idle":                           "note: list takes no arguments",
 	} {
 		for _, terminal := range []bool{false, true} {

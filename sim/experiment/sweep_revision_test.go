@@ -138,9 +138,9 @@ func TestResultsWithAnEarlierWordingJoinNewOnes(t *testing.T) {
 	results := string(runSweep(t, `{"scenario": "faults", "seeds": "1..2", "nodes": [3, 4], "for": "2s", "faults": "kill; late hosts=0%"}`))
 	mixed := results
 	for current, earlier := range map[string]string{
-		`"text":"members affected by faults"`:        `"text":"members affected by them"`,
-		`,"text":"time to the first failure report"`: ``,
-		"because it does not select any hosts":       "because it has no hosts",
+		`"text":"members affected by faults"`:                    `"text":"members affected by them"`,
+		`,"text":"time to the first report of a stopped member"`: ``,
+		"because it does not select any hosts":                   "because it has no hosts",
 	} {
 		if !strings.Contains(mixed, current) {
 			t.Fatalf("%s is missing from the results", current)
