@@ -45,12 +45,12 @@ func TestDoubledProbeIntervalHalvesPackets(t *testing.T) {
 }
 
 func TestSettingsAreBrokenAfterCommas(t *testing.T) {
-	p := Params{Nodes: 50, Seed: 12345, Profile: "lan", Latency: time.Millisecond, HashiCorp: 0.5, Formed: true}
+	p := Params{Nodes: 50, Seed: 1234567, Profile: "lan", Latency: time.Millisecond, HashiCorp: 0.5, Formed: true}
 	var b strings.Builder
 	if err := WriteReports(&b, "text", &Report{Title: "title", Setting: p.setting()}); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(b.String(), "Serf's rules,\nseed 12345\n\n") {
+	if !strings.Contains(b.String(), "Serf's rules,\nseed 1234567\n\n") {
 		t.Errorf("the head is %q", b.String())
 	}
 }

@@ -76,7 +76,7 @@ type crowded struct{ *chart.Chart }
 // SVG draws the first variants, and counts the others in the legend.
 func (c crowded) SVG(origin []string) string {
 	drawn := withScaleNamed(*c.Chart)
-	rest := chart.Series{Name: fmt.Sprintf("%d of %d variants; see the CSV file for the rest", besideMax, len(c.Series))}
+	rest := chart.Series{Name: fmt.Sprintf("%d of %d variants; all are in the CSV", besideMax, len(c.Series))}
 	drawn.Series = append(slices.Clone(c.Series[:besideMax]), rest)
 	return drawn.SVG(origin)
 }

@@ -38,7 +38,7 @@ func TestChartFilesStateWhatTheyOmit(t *testing.T) {
 				t.Errorf("%s: %s is in the CSV file: %v; drawn: %v", key, r.Variant, inCSV, drawn)
 			}
 		}
-		if !strings.Contains(svg, "8 of 10 variants; see the CSV file for the rest</text>") || !strings.Contains(csv, "interrupted: half of it") {
+		if !strings.Contains(svg, "8 of 10 variants; all are in the CSV</text>") || !strings.Contains(csv, "interrupted: half of it") {
 			t.Errorf("%s: the files do not state what is missing:\n%.900s", key, csv)
 		}
 	}
