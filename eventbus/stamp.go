@@ -13,6 +13,22 @@ import (
 //
 // HashiCorp Serf sends no stamps, and removes them in push/pulls. A copy without a stamp therefore
 // matches each event with its Lamport time, name and payload.
+//
+// An event's age corrects its Lamport time but does not replace it. The age is the time since the
+// event was sent. Ages are not reliable enough on their own. HashiCorp Serf does not send them.
+// Gossip that sat in a paused process's socket looks too new, and events look too old to a virtual
+// machine whose clock stopped. Dropping events by age alone could lose the newest event in these
+// cases. If a push/pull or fetch returns an event without an age, the receiver does not assume that
+// it was just sent. Otherwise, the whole history would look new during an upgrade.
+//
+// A stamp tells equal events apart, but its time decides nothing alone. If members agreed on a
+// clock for stamps, one host that is a few seconds wrong could make all hosts drop the newest
+// event. Sequence numbers per sender would need a table of senders in the snapshot, and give no
+// order between senders. Starting the event clock at a random value was also rejected, because each
+// skipped Lamport time counts as a missed event.
+//
+// An event that may have left its sender never gets a second Lamport time. A member that has run it
+// could recognise the copy only by keeping stamps in its snapshot for good.
 
 const (
 	noiseBits = 22

@@ -26,6 +26,12 @@ package lamport
 
 import "math"
 
+// A forged Lamport time is corrected only if few members have received it. A member sets its
+// Lamport clock back if eight consecutive peers are far behind it. If more than a fifth of the
+// members have accepted the forged time, the rest usually move their clocks forward instead. Events
+// in transit during this jump look too old and can be lost. HashiCorp Serf also ignores these
+// events, so keeping them would make a mixed cluster inconsistent.
+
 // AheadMax is how far ahead the time of a message may be. With a million intents per second, a
 // clock would need an hour to advance this far. An attacker would have to send 2^32 forged messages
 // to move a clock to the end of its range.

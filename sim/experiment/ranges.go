@@ -13,6 +13,10 @@ import (
 	"serf/sim/experiment/internal/report"
 )
 
+// Random trials are compared with measured ranges. Testing only that members eventually agree would
+// not reveal that the protocol had become slow or noisy. Limits chosen by hand rather than measured
+// are too loose to catch this kind of regression.
+
 // Ranges has the reference distribution of each value that checkups and small trials measure, by
 // kind of run and name. It is measured by running unchanged code many times; see ranges.txt.
 //

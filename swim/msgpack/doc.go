@@ -24,4 +24,7 @@
 //
 // A Reader does not allocate memory for declared lengths: strings are slices of the input.
 // Containers that are nested deeper than DepthMax are rejected.
+//
+// Gossip is encoded by hand (swim/msgpack), because codec allocates and cannot scan an incomplete
+// stream. Fuzz tests compare swim/msgpack with codec.
 package msgpack

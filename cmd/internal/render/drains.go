@@ -9,6 +9,10 @@ import (
 	"serf/cmd/internal/render/serverlist"
 )
 
+// A confirmed drain does not stop every new request. If a browser connects to nginx or HAProxy
+// before the reload but sends its request afterwards, the request is still routed using the old
+// list. If the drained server is refusing connections by then, the request goes to another server.
+
 // drainsMax limits the servers in a report, which must fit into one request with the longest names.
 // A further server is confirmed when the deploy of another has ended.
 const drainsMax = 5000

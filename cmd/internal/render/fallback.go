@@ -11,6 +11,10 @@ import (
 // program from restarting. But a reload also fails for a typo in another site, or for a missing
 // sudo rule, and the old text would then keep dead servers. One reload of the old text tells these
 // causes apart.
+//
+// If the old text is rejected too, the new text is written back. But if "serf render" has started
+// with a template that was never loaded, the previous file first stays for up to two minutes,
+// because the load balancer may still be starting.
 
 // attempt makes the program load the latest text. It returns nil only if that text was loaded.
 func (r *reloader) attempt(ctx context.Context) error {

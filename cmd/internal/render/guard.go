@@ -9,6 +9,12 @@ import (
 	"text/template/parse"
 )
 
+// "serf render" uses text/template because users know that language. The package calls methods by
+// name, so the linker must keep all exported methods, which makes the binary larger. For an idle
+// agent, the cost is mostly file-backed pages that the kernel can drop. The package cannot
+// interrupt a running template, so "serf render" inserts a limit check into every loop and every
+// template call.
+
 const (
 	// depthMax limits nested calls of templates. A template may recurse over 5,000 servers.
 	depthMax = 10_000

@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// If nothing is reading its log, "serf render" buffers 4 MiB and drops any further lines.
+
 const (
 	// logBytesMax is enough for the reasons of 5,000 servers in several services.
 	logBytesMax = 4 << 20

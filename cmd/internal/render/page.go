@@ -16,6 +16,10 @@ import (
 	"serf/cmd/internal/render/serverlist"
 )
 
+// The services function simply omits a new service. However, if the file exists and the known
+// servers have been lost, "serf render" waits until that service has a server or you remove its
+// -check.
+
 // lists is the input of a template, by service. It does not change after its decision.
 type lists map[string]list
 

@@ -17,6 +17,11 @@ import (
 )
 
 // This file runs the commands of the page Conformance with members that have only the gossip port.
+//
+// "make suite SUITE=conform-wrong" builds agents that each violate one rule and must fail a check
+// for it. Two more agents also fail checks for other rules, and the reports must identify the
+// broken rules. A member without optional features must pass the wire level, the commands in
+// Conformance and the trial with real agents. Four broken members must fail that trial.
 
 func readPage(t *testing.T) string {
 	b, err := os.ReadFile(filepath.Join(root(), conformancePage))

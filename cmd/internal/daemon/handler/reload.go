@@ -21,6 +21,11 @@ import (
 //     earlier ones.
 //
 // A changed handler counts as one removed and one added handler. Callers hold Handlers.mu.
+//
+// The old commands finish the events that a removed handler has begun. This normally affects just
+// one event. If the handler was ahead of another, for example after handler_wait expired, it can
+// affect many, and new events can overtake them. For this reason, while a script is hung, change
+// only its handler.
 
 // handOver applies both rules to all waiting events. removed are the queues that this reload has
 // removed.

@@ -12,6 +12,16 @@ import (
 // work. Their agents cannot know how the other servers are doing, but the load balancer can. When a
 // listed server is announced as down, the list times a check of that server and of a few others. The
 // server stays while it is late, but not much later than the quickest of them.
+//
+// Agents and releases still count a late response as a failure. Each alternative makes some
+// other case worse:
+//
+//   - If a late response passed the check, a single degraded server would stay in use.
+//   - If timeouts could remove only a minority, one hung server out of two would stay listed.
+//   - If a server tested the others before marking itself down, a rollback would have to wait, and
+//     the servers would need to connect to each other.
+//
+// A slow server that was removed returns if the others slow down within the next 15 s.
 
 const (
 	// Patience is the time limit of a timed check.

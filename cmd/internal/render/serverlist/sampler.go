@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// A warning about a single server clears within about 20 s of the fix. If you have fixed many
+// servers, restart the unit to clear their warnings immediately.
+
 // failuresToWarn is the number of failures in a row after which a server is reported. After the
 // first, the server's own agent may be about to announce an outage.
 const failuresToWarn = 2

@@ -39,6 +39,9 @@ import (
 	"time"
 )
 
+// A server that loses packets stays listed, because it still does most of its work. On a busy site,
+// removing it overloads the other servers and delays even more requests.
+
 const (
 	// ReserveAfter is how long a server can be unannounced before it counts as retired.
 	ReserveAfter = 24 * time.Hour
