@@ -25,6 +25,6 @@
 // A Reader does not allocate memory for declared lengths: strings are slices of the input.
 // Containers that are nested deeper than DepthMax are rejected.
 //
-// Gossip is encoded by hand (swim/msgpack), because codec allocates and cannot scan an incomplete
-// stream. Fuzz tests compare swim/msgpack with codec.
+// Gossip is encoded by hand, because ugorji/go/codec allocates and cannot scan an incomplete
+// stream. Fuzz tests compare this package with codec.
 package msgpack

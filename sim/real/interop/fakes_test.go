@@ -23,7 +23,7 @@ const (
 
 // TestFakeMembersDoNotAffectRealOnes announces thousands of members that do not exist. Without
 // encryption, agents cannot distinguish them from real members and add them; see
-// docs/internals/design.md.
+// swim/internal/peers/selector.go.
 func TestFakeMembersDoNotAffectRealOnes(t *testing.T) {
 	t.Parallel()
 	o := newOverload(t, false, nil)

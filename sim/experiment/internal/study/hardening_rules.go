@@ -6,8 +6,8 @@ import (
 )
 
 // hardening is a rule that protects members against faults or attacks, and that could therefore
-// delay the detection of crashes or the delivery of events. docs/internals/design.md explains the
-// rules.
+// delay the detection of crashes or the delivery of events. docs/internals/design.md and their own
+// comments explain the rules.
 type hardening struct {
 	name      string // in names of figures, which must not change
 	key, text string // of its figures and its table
