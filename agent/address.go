@@ -16,7 +16,7 @@ import (
 // errNoBind is returned for the zero Config.Bind. Package net returns that value for ":0", but so
 // does a failed netip.ParseAddrPort, and no member would find the agent at a random port.
 var errNoBind = errors.New(`agent: no bind address: set Config.Bind, ` +
-	`for example to netip.MustParseAddrPort("0.0.0.0:0") for a free port of all interfaces`)
+	`for example to netip.MustParseAddrPort("0.0.0.0:0") for a free port on all interfaces`)
 
 // errPublic is the error of an agent without a key that would choose a public address. It begins
 // like the error of HashiCorp Serf on such a host.
@@ -114,7 +114,7 @@ func chosenForm(bound, addr netip.AddrPort) netip.AddrPort {
 func withAddressRemedy(err error) error {
 	switch {
 	case errors.Is(err, hostaddr.ErrNoMatch):
-		return fmt.Errorf("%w: correct Config.AdvertiseNetwork, or start the agent when the network is up", err)
+		return fmt.Errorf("%w: fix Config.AdvertiseNetwork, or start the agent when the network is up", err)
 	case errors.Is(err, hostaddr.ErrAmbiguous):
 		return fmt.Errorf("%w: set Config.AdvertiseNetwork to a smaller network, or Config.Cluster.Swim.Advertise to one address", err)
 	case errors.Is(err, transport.ErrNoAdvertise):

@@ -44,7 +44,7 @@ func TestFailureHasItsCause(t *testing.T) {
 		{"other name", nil, replace(func(c *Config) { c.Cluster.Swim.Name = "other" }),
 			"no response: a program at its address closed the connection without an ack"},
 		{"other key", key, replace(withKeyring(other)), "key mismatch: it encrypts with a key that this agent does not have"},
-		{"missed key", both, replace(withKeyring(key)), "key mismatch: it does not have the primary key of this agent"},
+		{"missed key", both, replace(withKeyring(key)), "key mismatch: it does not have this agent's primary key"},
 		{"lost key", key, replace(withKeyring(nil)), "key mismatch: it has no key, but this agent has one"},
 		{"new key", nil, replace(withKeyring(key)), "key mismatch: it has a key, but this agent has none"},
 	} {

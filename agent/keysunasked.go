@@ -98,7 +98,7 @@ func confirmWhereUnknown(ctx context.Context, a *Agent, rings keystore.Rings) (*
 	if len(result.Messages) == 0 {
 		return nil, nil
 	}
-	return result, errors.New("no key was removed, because members with HashiCorp Serf have not confirmed the primary key, " +
+	return result, errors.New("no key was removed, because members running HashiCorp Serf have not confirmed the primary key, " +
 		"and might be locked out")
 }
 
@@ -113,7 +113,7 @@ func checkSamePrimary(key []byte, rings keystore.Rings) (*KeyResult, error) {
 		}
 		if primary != "" && primary != base64.StdEncoding.EncodeToString(key) {
 			result.NumErr++
-			result.Messages[name] = "its primary key differs from that of this agent"
+			result.Messages[name] = "its primary key differs from this agent's"
 		}
 	}
 	if result.NumErr == 0 {
@@ -159,7 +159,7 @@ func noteUnconfirmed(r *KeyResult, names []string, responses keystore.Rings) {
 		switch response, responded := responses[name]; {
 		case !responded:
 			r.NumResp--
-			r.Messages[name] = "no response, so its primary key is not known"
+			r.Messages[name] = "no response, so its primary key is unknown"
 		case notWritten().MatchString(response.Message): // the removal reports that file
 		case !response.Result:
 			r.NumErr++

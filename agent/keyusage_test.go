@@ -65,7 +65,7 @@ func TestKeyUsageLimitIgnoresDepartedMembers(t *testing.T) {
 		w.awaitFailure(a, 2)
 		w.join(w.start(3, withKey), addr)
 		w.pass(10 * time.Minute)
-		w.wantLine(a, "has encrypted 2147483648 messages with the current key. If all 2 members have done so")
+		w.wantLine(a, "has encrypted 2147483648 messages with the current key. If all 2 members have done the same")
 	})
 }
 

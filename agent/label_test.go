@@ -73,7 +73,7 @@ func TestWrongLabelIsExplainedOnBothSides(t *testing.T) {
 	for _, tt := range []struct{ from, to, err, log string }{
 		{"", "prod", "remote error: wrong or missing cluster label (this agent sends no cluster label; compare", `got none, want "prod"`},
 		{"te\nst", "prod", `wrong or missing cluster label (this agent sends the cluster label "te\nst"`, `got "te\nst", want "prod"`},
-		{"test", "", `(this agent sends the cluster label "test"; the peer possibly has none`, `got "test", want none`},
+		{"test", "", `(this agent sends the cluster label "test"; the peer may not have a label`, `got "test", want none`},
 	} {
 		for _, ring := range []*Keyring{nil, testKeyring(t, 'k')} {
 			withWorld(t, func(t *testing.T, w *world) {

@@ -72,7 +72,7 @@ func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
 		return nil, err
 	})
 	if name, _ := slowest.Load().(string); name != "" && err != nil && err == ctx.Err() {
-		return fmt.Errorf("updates wait for member %s: %w", journal.QuoteUnprintable(name), err)
+		return fmt.Errorf("updates are waiting for member %s: %w", journal.QuoteUnprintable(name), err)
 	}
 	return err
 }

@@ -251,7 +251,7 @@ func TestPublishWaitsIfAllMembersAreSlow(t *testing.T) {
 		for count := testutil.LoopLimit(t, 100_000); full() == nil; extra++ {
 			count()
 		}
-		if err := full(); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "wait for member n") {
+		if err := full(); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "are waiting for member n") {
 			t.Errorf("with a full queue: got %v, want the error of the context with a name", err)
 		}
 		start := time.Now()
@@ -286,7 +286,7 @@ func TestHungMemberDoesNotBlockPublish(t *testing.T) {
 		if got := agents[0].Stats()["trouble"]["application_messages_dropped"]; got != missed {
 			t.Errorf("%s updates are counted as dropped, but %s were", got, missed)
 		}
-		w.wantLine(agents[0], "[WARN] agent: dropped updates for members that are slow or cannot be reached: n2")
+		w.wantLine(agents[0], "[WARN] agent: dropped updates for members that are slow or unreachable: n2")
 	})
 }
 

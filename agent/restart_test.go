@@ -351,7 +351,7 @@ func TestReceiverLearnsOfMissedUpdates(t *testing.T) {
 			w.Pass(time.Minute) // no further update reveals the gap
 			w.wantCalls(1, "0", "1", "2", "3", "4")
 			w.wantCalls(2, []string{"0", "missed n0"}[1-before:]...)
-			if _, words, log := w.of[2].got(); words != 5 || !strings.Contains(log, "missed updates of member n0") {
+			if _, words, log := w.of[2].got(); words != 5 || !strings.Contains(log, "missed updates from member n0") {
 				t.Errorf("%s: the state has %d words; log: %s", name, words, log)
 			}
 		})
@@ -482,7 +482,7 @@ func TestSlowReceiverDoesNotSetTheRateOfPublish(t *testing.T) {
 			if later, _, _ := w.of[2].got(); len(later) > len(calls) {
 				t.Errorf("%+v: the slow member still gets old updates", c)
 			}
-			if _, _, log := w.of[0].got(); !strings.Contains(log, "cannot be reached: n2\"") {
+			if _, _, log := w.of[0].got(); !strings.Contains(log, "unreachable: n2\"") {
 				t.Errorf("%+v: the sender does not name the slow member: %s", c, log)
 			}
 		})

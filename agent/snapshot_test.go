@@ -173,7 +173,7 @@ func TestRenamedHostRejoinsAndCloneDoesNot(t *testing.T) {
 					}
 					return
 				}
-				w.wantLine(a, `snapshot: this agent was called "n1" in its previous run`)
+				w.wantLine(a, `snapshot: this agent was named "n1" in its previous run`)
 				if v := a.RatedView(); v.Quality != ViewJoining || !slices.Equal(v.Missing, []string{"n2", "n3"}) {
 					t.Errorf("the view is %v and misses %v, want it to wait for n2 and n3", v.Quality, v.Missing)
 				}
@@ -187,7 +187,7 @@ func TestRenamedHostRejoinsAndCloneDoesNot(t *testing.T) {
 				}
 				a = rebootAs(w, a, path, formats[false], seeds(tt.after))
 				w.until("the next rejoin", 5*time.Second, func() bool { return status(a, "n2") == eventbus.StatusAlive })
-				if n := countLines(a.log, "snapshot: this agent was called"); n > 0 {
+				if n := countLines(a.log, "snapshot: this agent was named"); n > 0 {
 					t.Error("the snapshot still has the old name")
 				}
 			})

@@ -67,7 +67,7 @@ func (l *loop) onState(peer *membership.ApplicationState) {
 // onMissed is called when updates of a member will never arrive.
 func (l *loop) onMissed(member string) {
 	l.agent.log.PrintfLimitedFor(member, "updates missed", journal.Warn, "agent",
-		"missed updates of member %s", journal.QuoteUnprintable(member))
+		"missed updates from member %s", journal.QuoteUnprintable(member))
 	if l.agent.state != nil {
 		l.repairs.Add(l.last, member)
 	}

@@ -10,7 +10,7 @@ import (
 	"serf/sim/testutil"
 )
 
-const dropWarning = "[WARN] agent: a subscription is full and drops events"
+const dropWarning = "[WARN] agent: a subscription is full and is dropping events"
 
 func sendAndWait(t *testing.T, w *world, a *Agent, n int) {
 	for i := range n {

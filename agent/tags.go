@@ -180,7 +180,7 @@ func (a *Agent) changeTags(ctx context.Context, change func(tags map[string]stri
 	select {
 	case w := <-written:
 		if writeErr := w.Wait(); err == nil && writeErr != nil {
-			return fmt.Errorf("agent: tags changed, but not saved: %w; the agent keeps trying", writeErr)
+			return fmt.Errorf("agent: tags changed, but not saved: %w; the agent will keep retrying", writeErr)
 		}
 	default:
 	}

@@ -118,7 +118,7 @@ func (v RatedView) Doubt(n int) error {
 		return fmt.Errorf("joining: no other member has responded yet (missing members: %d); "+
 			"run serf doctor", len(v.Missing))
 	case v.Quality == ViewRejected:
-		return errors.New("rejected: a join address has rejected this agent; run serf doctor")
+		return errors.New("rejected: a join address rejected this agent; run serf doctor")
 	case v.Quality != ViewIsolated, n > 0 && len(v.Missing) == 1 && !views.HasPeer(v.View):
 		return nil
 	}

@@ -182,7 +182,7 @@ func (w *World) awaitMembers(n int) {
 			return
 		}
 		if time.Since(start) > joinTimeout {
-			w.t.Fatalf("after %v, member %d knows only %d of %d members", joinTimeout, i, len(w.Agents[i].Members()), n)
+			w.t.Fatalf("after %v, member %d sees only %d of %d members", joinTimeout, i, len(w.Agents[i].Members()), n)
 		}
 	}
 }
@@ -231,7 +231,7 @@ func (w *World) Crash(i int) {
 	w.t.Helper()
 	if i >= len(w.Agents) || w.Agents[i] == nil {
 		w.t.Fatalf("member %d was not started by Cluster or Start; to crash a member that the application "+
-			"has started, call Shutdown on its agent without Leave", i)
+			"started, call Shutdown on its agent without Leave", i)
 	}
 	_ = w.Agents[i].Shutdown()
 }

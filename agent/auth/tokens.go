@@ -189,7 +189,7 @@ func parseEntries(text string) (entries []entry, first error) {
 
 func parseEntry(fields []string) (e entry, err error) {
 	if len(fields) != 3 {
-		return e, fmt.Errorf("%d fields: want role, name and token", len(fields))
+		return e, fmt.Errorf("wrong number of fields (%d): want role, name and token", len(fields))
 	}
 	if e.Role, err = ParseRole(fields[0]); err != nil {
 		return e, errors.New("invalid role in the first field: want none, metrics, read, event or operator")
@@ -205,7 +205,7 @@ func parseEntry(fields []string) (e entry, err error) {
 		}
 		copy(e.hash[:], hash)
 		if e.hash == sha256.Sum256(nil) || e.hash == sha256.Sum256([]byte("\n")) {
-			return e, errors.New("invalid hash: it is that of an empty token")
+			return e, errors.New("invalid hash: this is the hash of an empty token")
 		}
 		return e, nil
 	}
@@ -219,11 +219,11 @@ func parseEntry(fields []string) (e entry, err error) {
 // CheckToken returns an error if a token is too short, too long or not printable ASCII text.
 func CheckToken(token string) error {
 	if len(token) < tokenBytesMin || len(token) > tokenBytesMax {
-		return fmt.Errorf("a token has %d characters: want %d to %d", len(token), tokenBytesMin, tokenBytesMax)
+		return fmt.Errorf("token is %d characters long: want %d to %d", len(token), tokenBytesMin, tokenBytesMax)
 	}
 	for _, c := range []byte(token) {
 		if c <= ' ' || c > '~' {
-			return errors.New("a token contains characters that are not printable ASCII")
+			return errors.New("token contains characters that are not printable ASCII")
 		}
 	}
 	return nil

@@ -46,7 +46,7 @@ func TestTokensHaveRoles(t *testing.T) {
 func TestInvalidTokensFilesAreRejected(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens")
 	for text, want := range map[string]string{
-		"event ci":                "line 1: 2 fields",
+		"event ci":                "line 1: wrong number of fields (2)",
 		"\nadmin ci " + token:     "line 2: invalid role",
 		"event ci/1 " + token:     "line 1: invalid name",
 		token + " ci event":       "line 1: invalid role",
@@ -55,12 +55,12 @@ func TestInvalidTokensFilesAreRejected(t *testing.T) {
 		fmt.Sprintf("event ci sha256:%x", sha256.Sum256([]byte("\n"))):  "empty token",
 		fmt.Sprintf("event ci sha256:%xzz", sha256.Sum256([]byte("a"))): "line 1: invalid hash",
 		"event ci sha256:abcd":                     "line 1: invalid hash",
-		"event ci " + strings.Repeat("a", 257):     "line 1: a token has 257 characters",
-		"event ci \x1b" + token:                    "line 1: a token contains characters",
-		"event":                                    path + ": line 1: 1 fields",
-		"event ci short":                           "line 1: a token has 5 characters",
+		"event ci " + strings.Repeat("a", 257):     "line 1: token is 257 characters long",
+		"event ci \x1b" + token:                    "line 1: token contains characters",
+		"event":                                    path + ": line 1: wrong number of fields (1)",
+		"event ci short":                           "line 1: token is 5 characters long",
 		"event ci sha256:abc":                      "line 1: invalid hash",
-		"event ci K\u00f6ln" + token:               "line 1: a token contains characters",
+		"event ci K\u00f6ln" + token:               "line 1: token contains characters",
 		"event ci K\xf6ln" + token:                 "UTF-8",
 		strings.Repeat("event a "+token+"\n", 257): "more than 256 tokens",
 	} {

@@ -131,7 +131,7 @@ func Listen(cfg Config) (*Server, error) {
 	}
 	s.conns.OnFull = func() {
 		s.connectionsDelayed.Add(1)
-		cfg.Log.PrintfLimited("dns full", journal.Warn, component, "Connection limit reached (%d): closing idle ones", connsMax)
+		cfg.Log.PrintfLimited("dns full", journal.Warn, component, "Connection limit reached (%d): closing idle connections", connsMax)
 	}
 	s.closed, s.close = context.WithCancel(context.Background())
 	for _, conn := range packets {
@@ -210,7 +210,7 @@ func (s *Server) zone() *zone {
 func (s *Server) notePartial() {
 	s.partial.Add(1)
 	s.cfg.Log.PrintfLimited("dns partial", journal.Warn, component,
-		"An answer lacks members: it is limited to %d records and 64 KiB", recordsMax)
+		"Omitted members from an answer: the limit is %d records and 64 KiB", recordsMax)
 }
 
 // servePackets answers UDP requests until the server is closed.
@@ -235,7 +235,7 @@ func (s *Server) servePackets(conn *packetConn) {
 		if v != complete {
 			s.rateLimited.Add(1)
 			s.cfg.Log.PrintfLimited("dns rate", journal.Warn, component, "Limiting UDP responses to %s: more than "+
-				"%d in a second (dns_rate_limit), or %d to all hosts", source, limits.sourceMax, responsesMax)
+				"%d per second (dns_rate_limit), or %d to all hosts", source, limits.sourceMax, responsesMax)
 		}
 		r, ok := parse(buffer[:n])
 		if !ok {
@@ -277,7 +277,7 @@ func (s *Server) serveConns() {
 		}
 		s.connectionsRefused.Add(1)
 		s.cfg.Log.PrintfLimited("dns connections", journal.Warn, component,
-			"Rejecting client %s: connection limit reached (%d for each host)", conn.RemoteAddr(), sourceConnsMax)
+			"Rejecting client %s: connection limit reached (%d per host)", conn.RemoteAddr(), sourceConnsMax)
 	}
 }
 

@@ -24,7 +24,7 @@ func (s *Server) authenticate(r *http.Request) (control.Grant, error) {
 	from := rpc.Origin(connOf(r).RemoteAddr())
 	grant, err := s.gate.Admit(r.Context(), from, token, func() {
 		s.counters.wrongTokens.Add(1)
-		s.cfg.Log.PrintfLimitedFor(from, "http token", journal.Warn, component, "Client %s presented a wrong token", r.RemoteAddr)
+		s.cfg.Log.PrintfLimitedFor(from, "http token", journal.Warn, component, "Client %s presented an invalid token", r.RemoteAddr)
 	})
 	switch {
 	case errors.Is(err, auth.ErrTooManyGuesses):

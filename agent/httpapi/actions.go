@@ -67,7 +67,7 @@ func decode(r *http.Request, v any) error {
 		return badRequest("invalid JSON: %s", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return badRequest("invalid JSON: text after the value")
+		return badRequest("invalid JSON: unexpected text after the value")
 	}
 	return nil
 }
@@ -238,7 +238,7 @@ func (s *Server) rtt(w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
 	from, to := query.Get("from"), query.Get("to")
 	if from == "" && to == "" {
-		return badRequest("want from=NAME or to=NAME; the other one is this agent by default")
+		return badRequest("want from=NAME or to=NAME; the one you omit defaults to this agent")
 	}
 	from, to = cmp.Or(from, s.cfg.Agent.Name()), cmp.Or(to, s.cfg.Agent.Name())
 	for _, name := range []string{from, to} {
@@ -252,7 +252,7 @@ func (s *Server) rtt(w http.ResponseWriter, r *http.Request) error {
 	a, knownA := s.cfg.Backend.Coordinate(from)
 	b, knownB := s.cfg.Backend.Coordinate(to)
 	if !knownA || !knownB {
-		return fail(http.StatusNotFound, "unknown_coordinate", "a coordinate is not known yet")
+		return fail(http.StatusNotFound, "unknown_coordinate", "one of the coordinates is not known yet")
 	}
 	return writeJSON(w, map[string]any{"from": from, "to": to, "rtt_ms": milliseconds(a.DistanceTo(&b))})
 }

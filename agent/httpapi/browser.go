@@ -24,7 +24,7 @@ func (s *Server) checkBrowser(r *http.Request, grant control.Grant) error {
 			"This agent rejects the host name %q. If it is yours, add it to http_hosts.", host)
 	}
 	if err := s.origins.Check(r); err != nil {
-		return fail(http.StatusForbidden, "forbidden_origin", "requests from pages of other origins are rejected")
+		return fail(http.StatusForbidden, "forbidden_origin", "cross-origin requests are not allowed")
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func changeKey(change func(rpc.Backend, context.Context, string, rpc.KeyOptions)
 			return err
 		}
 		if request.Key != "" && !isPrivate(r) {
-			return fail(http.StatusForbidden, "forbidden_transport", "a key must not cross the network unencrypted: "+
+			return fail(http.StatusForbidden, "forbidden_transport", "keys must not be sent over the network unencrypted: "+
 				"use HTTPS, the Unix socket, or a proxy on this host that sends X-Forwarded-Proto: https")
 		}
 		if request.Key == "" {
@@ -132,7 +132,7 @@ func changeKey(change func(rpc.Backend, context.Context, string, rpc.KeyOptions)
 		if fingerprint(request.Key) == "" {
 			return badRequest("want a key in base64, or the fingerprint of a key that this agent has")
 		}
-		s.log(r, "change of key %s requested", fingerprint(request.Key))
+		s.log(r, "key change requested: %s", fingerprint(request.Key))
 		options := rpc.KeyOptions{Force: force, InputEnded: admittedOf(r).input.Done()}
 		result, err := change(s.cfg.Backend, r.Context(), request.Key, options)
 		if errors.Is(err, keyop.ErrNotStarted) {

@@ -44,7 +44,7 @@ func (s *Server) followLog(w http.ResponseWriter, r *http.Request) error {
 			out.raw(": \n\n")
 		default:
 			if lost > 0 {
-				text := fmt.Sprintf("%d log lines dropped: this client reads too slowly", lost)
+				text := fmt.Sprintf("%d log lines dropped: this client is reading too slowly", lost)
 				out.logLine(journal.NewLine(time.Now(), journal.Warn, "agent.http", text))
 			}
 			out.logLine(line)

@@ -32,7 +32,7 @@ func departedMetrics(e *Exposition, self string, entries []*entry) {
 		}
 	}
 	e.Gauge("serf_member_departed", "Members that have failed, or have left without a drain. Always 1. "+
-		"In a large cluster, each agent names only some.")
+		"In a large cluster, each agent reports only a subset.")
 	share := max(departedSeriesMax/max(alive, 1), 1)
 	named := make(map[string]bool) // names can differ only in invalid bytes
 	for _, m := range slices.Concat(pick(failed, share, self), pick(left, share, self)) {
@@ -60,7 +60,7 @@ func pick(members []*eventbus.Member, n int, self string) []*eventbus.Member {
 // serviceMetrics adds the services of the local member with its release. It omits those in
 // maintenance, so that they cause no alert.
 func serviceMetrics(e *Exposition, local *eventbus.Member) {
-	e.Gauge("serf_service_info", "Services of this member, with its tags role and release (or release_SERVICE). Always 1. Absent during a drain for maintenance.")
+	e.Gauge("serf_service_info", "This member's services, with its role and release (or release_SERVICE) tags. Always 1. Absent while drained for maintenance.")
 	named := make(map[string]bool) // two invalid names can have the same label
 	for _, s := range servicetag.Tags(local.Tags).Services() {
 		if name := validUTF8(s.Name); s.State != servicetag.Drained && !named[name] {

@@ -98,7 +98,7 @@ func parseListRequest(r *http.Request) (q listRequest, err error) {
 	limit := q.limit
 	if q.near != "" {
 		if query.Has("wait") {
-			return q, badRequest("near and wait cannot be combined: round-trip times change all the time")
+			return q, badRequest("near and wait cannot be combined: round-trip times change constantly")
 		}
 		limit = 0 // it applies after sorting
 	}

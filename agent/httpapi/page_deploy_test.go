@@ -88,7 +88,7 @@ func TestEventsTellHowAReleaseHasEnded(t *testing.T) {
 	}
 	for range 2 { // from the stream, and after a reload from the list
 		waitForText(ctx, t, "#events", "host0001 installed http v2, replacing v1", "host0002 failed to install http v3",
-			"host0002 returned to http v1", "host0003 has not finished installing http")
+			"host0002 reverted to http v1", "host0003 has not finished installing http")
 		waitFor(ctx, t, "no open install of host0001", "!document.querySelector('#events').textContent.includes('host0001 has not')")
 		shoot(ctx, t, "story")
 		if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
@@ -128,9 +128,9 @@ func TestPageListsCountersApartFromTheVerdict(t *testing.T) {
 		{"strangers_passed_over", ""},
 		{"events_replaced", ""},
 		{"streams_bad", "!7streams badgrowing"},
-		{"packets_wrong_key", "!7packets from a host with another encryption keygrowing"},
+		{"packets_wrong_key", "!7packets from a host with a different encryption keygrowing"},
 		{"handler_events_dropped", "!7handler events droppedgrowing"},
-		{"packets_dropped", "!7packets dropped, because this agent reads them too slowlygrowing"},
+		{"packets_dropped", "!7packets dropped because this agent read them too slowlygrowing"},
 	} {
 		// The agent sends its counters only every 10 s. The click draws the page.
 		waitFor(ctx, t, "the effect of "+tt.counter, fmt.Sprintf(`import('./cluster.js').then((m) => { window.state = m.cluster; });
@@ -145,5 +145,5 @@ func TestPageListsCountersApartFromTheVerdict(t *testing.T) {
 		state.slowSince = Date.now() - 10000;
 		document.querySelector('#show-members').click();
 		document.querySelector('h1').textContent === 'All 3 members are alive.' &&
-			document.querySelector('#problems').textContent === '!This agentis slow: health score 3, 0 is healthy'`)
+			document.querySelector('#problems').textContent === '!This agentis slow: health score 3 (0 is healthy)'`)
 }

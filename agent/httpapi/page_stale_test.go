@@ -64,7 +64,7 @@ func TestDialogRepeatsDoubtsAboutTheAgent(t *testing.T) {
 	hung.hung = true
 	ctx := openPage(t, serve(t, hung), 375, 700)
 	evaluate[any](ctx, t, "location.hash = 'member=host0002'")
-	waitForText(ctx, t, "#member[open]", "This agent does not respond to other members.")
+	waitForText(ctx, t, "#member[open]", "This agent is not responding to other members.")
 	testutil.Want(t, "something is green", evaluate[bool](ctx, t, hasGreen), false)
 
 	isolated := newRatedFake(agent.ViewIsolated, cluster(10)...)
@@ -124,7 +124,7 @@ func TestPageHasNoCheckMarkAfterMissedEvents(t *testing.T) {
 	waitForTitle(ctx, t, "✓ serf ✓")
 	broken.Store(true)
 	f.loseEvents(cluster(4)...)
-	waitForText(ctx, t, "#seen", "The list of members may be out of date.")
+	waitForText(ctx, t, "#seen", "The member list may be out of date.")
 	testutil.Want(t, "the title and icon", evaluate[string](ctx, t, titleAndIcon), "– serf –")
 	testutil.Want(t, "something is green", evaluate[bool](ctx, t, hasGreen), false)
 	f.set(cluster(5)...)

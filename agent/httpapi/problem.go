@@ -48,7 +48,7 @@ func notReady(reason error) *problem {
 // has no Retry-After: the same request would fail again, and a query would run twice.
 func halfClosed(detail string) *problem {
 	p := fail(http.StatusServiceUnavailable, "busy", "%s", detail)
-	p.Hint = "keep the connection open until the response has arrived"
+	p.Hint = "keep the connection open until the response arrives"
 	return p
 }
 

@@ -22,7 +22,7 @@ const (
 )
 
 const textQuerySent = "the query was sent, but the client closed its side of the connection " +
-	"before all responses had arrived"
+	"before all responses arrived"
 
 type queryResponse struct {
 	Event string `json:"event,omitempty"` // only in a stream

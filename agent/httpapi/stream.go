@@ -51,7 +51,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
 	if after := query.Get("after"); after != "" {
 		n, known := s.history.parseIndex(after)
 		if !known {
-			return fail(http.StatusGone, "reset", "the agent was restarted: fetch /v1/members again, and start without after")
+			return fail(http.StatusGone, "reset", "the agent was restarted: fetch /v1/members again, and omit the after parameter")
 		}
 		position = n
 	} else {

@@ -21,8 +21,8 @@ func parseTags(texts []string) (map[string]string, error) {
 			return nil, badRequest("invalid tag filter %q: want KEY=EXPRESSION, for example tag=role=web", text)
 		}
 		if expression == "" { // as from an unset variable
-			return nil, badRequest("the filter for the tag %q has no value: "+
-				"write .* for all members, or ^$ for members without this tag", key)
+			return nil, badRequest("the filter for the tag %q is empty: "+
+				"use .* for all members, or ^$ for members without this tag", key)
 		}
 		if _, repeated := tags[key]; repeated {
 			return nil, badRequest("two filters for the tag %q: use one expression, for example tag=role=(web|db)", key)

@@ -76,7 +76,7 @@ func TestFlagDoesNotLetAFilterMatchOneLine(t *testing.T) {
 
 func TestEmptyOrInvalidFilterIsRejected(t *testing.T) {
 	base := serve(t, newFake(web1, web2))
-	const noValue = `the filter for the tag \"role\" has no value: write .* for all members, or ^$ for`
+	const noValue = `the filter for the tag \"role\" is empty: use .* for all members, or ^$ for`
 	for target, want := range map[string]string{
 		"POST /v1/queries/x?tag=role=":       noValue,
 		"GET /v1/members?tag=role=":          noValue,

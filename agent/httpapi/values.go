@@ -93,7 +93,7 @@ func (s *Server) writeValue(w http.ResponseWriter, r *http.Request, text string)
 	}
 	// A client that expects compare-and-set must not overwrite a value unconditionally.
 	if r.Header.Get("If-Match") != "" || r.Header.Get("If-None-Match") != "" {
-		return badRequest("a change of a value cannot have a condition; omit If-Match and If-None-Match")
+		return badRequest("conditional updates of values are not supported; omit If-Match and If-None-Match")
 	}
 	name := r.PathValue("name")
 	switch err := valuetable.Check(name, text); {

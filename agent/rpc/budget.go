@@ -37,7 +37,7 @@ const (
 
 // errNoMemory ends a connection whose request has not got its share of the budget. The rest of the
 // request is unread, so there can be no reply.
-var errNoMemory = fmt.Errorf("no memory for a large request: %w", control.ErrOverloaded)
+var errNoMemory = fmt.Errorf("not enough memory for a large request: %w", control.ErrOverloaded)
 
 // budget limits the memory for the requests of all connections. Its channels are semaphores.
 type budget struct {

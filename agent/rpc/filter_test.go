@@ -103,7 +103,7 @@ func TestTotalCostOfFilterIsBounded(t *testing.T) {
 		t.Errorf("one large expression: %v", err)
 	}
 	for _, q := range []filterRequest{{Name: large, Status: large}, {Tags: map[string]string{"a": large, "b": large}}} {
-		if _, err := newFilter(q); err == nil || !strings.Contains(err.Error(), "too costly") {
+		if _, err := newFilter(q); err == nil || !strings.Contains(err.Error(), "too expensive") {
 			t.Errorf("two large expressions: got %v", err)
 		}
 	}

@@ -76,7 +76,7 @@ func (m *monitor) isAboutSelf(text string) bool {
 
 // lostLinesMarker returns the line that replaces dropped lines.
 func (m *monitor) lostLinesMarker(lost uint64) string {
-	return journal.NewLine(time.Now(), journal.Warn, component, fmt.Sprintf("%d log lines dropped: this client reads too slowly", lost)).Text
+	return journal.NewLine(time.Now(), journal.Warn, component, fmt.Sprintf("%d log lines dropped: this client is reading too slowly", lost)).Text
 }
 
 func (m *monitor) send(line string) error {

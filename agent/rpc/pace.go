@@ -25,7 +25,7 @@ const (
 )
 
 // errSlow ends a connection whose place in the budget another request needs.
-var errSlow = errors.New("it is too slow with a large request, and other clients are waiting")
+var errSlow = errors.New("its large request is taking too long, and other clients are waiting")
 
 // pacedConn measures how fast a client sends requests and reads replies.
 type pacedConn struct {

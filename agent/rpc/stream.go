@@ -25,7 +25,7 @@ func (c *conn) runStream(seq uint64, q streamRequest) error {
 	cost := min(1, len(c.subscriptions.streams)) + len(q.Type)/streamFilterBytes
 	if !c.server.budget.addStreams(cost) {
 		c.server.counters.subscriptionsRejected.Add(1)
-		c.limited("streams", journal.Warn, "Rejecting a stream of client %s: too many on all connections", c.peer)
+		c.limited("streams", journal.Warn, "Rejecting a stream for client %s: too many streams across all connections", c.peer)
 		return c.reply(seq, textStreamsFull)
 	}
 	s := &stream{conn: c, seq: seq, cost: cost, events: c.server.backend.Subscribe(f, c.server.cfg.EventsMax, eventbus.DropOldest)}

@@ -209,7 +209,7 @@ func TestDroppedLogLinesAreMarked(t *testing.T) {
 			if strings.Contains(line, "line 400") {
 				log.Printf(journal.Info, "x", "after the gap")
 			}
-			if strings.Contains(line, "log lines dropped: this client reads too slowly") {
+			if strings.Contains(line, "log lines dropped: this client is reading too slowly") {
 				marks++
 				log.Printf(journal.Info, "x", "end")
 			}

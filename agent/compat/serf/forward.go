@@ -116,7 +116,7 @@ func (f *forwarder) logDrops(logger *log.Logger) {
 			isRunning = false
 		}
 		if dropped := f.events.Dropped(); dropped > logged {
-			logger.Printf("[ERR] serf: EventCh is not read fast enough, dropped %d events", dropped-logged)
+			logger.Printf("[ERR] serf: EventCh is not being read fast enough, dropped %d events", dropped-logged)
 			logged = dropped
 		}
 	}

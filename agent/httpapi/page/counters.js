@@ -14,12 +14,12 @@ const routine = new Set([
 
 // texts explain the counters that users see most.
 const texts = {
-  packets_dropped: 'packets dropped, because this agent reads them too slowly',
-  packets_unsent: 'packets not sent, because the network or its buffer is full',
-  packets_wrong_key: 'packets from a host with another encryption key',
-  name_conflicts: 'reports of a second agent with the name of a member',
-  event_queue_dropped: 'events dropped, because too many were sent',
-  streams_refused: 'connections rejected, because too many are open',
+  packets_dropped: 'packets dropped because this agent read them too slowly',
+  packets_unsent: 'packets not sent because the network or send buffer was full',
+  packets_wrong_key: 'packets from a host with a different encryption key',
+  name_conflicts: 'reports of a second agent using a member\'s name',
+  event_queue_dropped: 'events dropped because too many were sent',
+  streams_refused: 'connections rejected because too many were open',
 };
 
 // growingCounters returns the counters that need attention. times has when each counter grew last.

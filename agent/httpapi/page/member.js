@@ -64,7 +64,7 @@ function nextSteps(m) {
   if (m.status === 'alive') return [[m.self ? 'Test this agent' : 'Test the path to it', doctor]];
   const cause = m.last_failure?.cause;
   return [
-    [cause === 'stopped' ? 'If it does not return when its agent is started' : 'Find out what is wrong now', doctor],
+    [cause === 'stopped' ? 'If it does not come back after you start its agent' : 'Find out what is wrong now', doctor],
     cause === 'key-mismatch'
       ? ['Compare the keys here and on its host', 'serf keys -list']
       : ['If it is gone for good', withName('serf force-leave', m.name)],
@@ -79,7 +79,7 @@ function buildFailure({ status, last_failure: failure }) {
     'div',
     { class: `cause ${isCurrent ? 'bad' : 'warn'}` },
     h('b', null, isCurrent ? 'Cause: ' : 'Last failure: ', name(causeText(failure))),
-    h('p', null, sentence(detail) ?? 'This agent has not checked it. The page of the reporter may say more.', source),
+    h('p', null, sentence(detail) ?? 'This agent has not verified the failure. The reporting member’s page may have details.', source),
     h('p', { class: 'muted' }, `Failed at ${clock(time)}, ${ago(Date.parse(time))}`),
   );
 }
@@ -96,15 +96,15 @@ const buildStep = ([purpose, command]) =>
 // buildOutage leads to the reason of an outage, which only the member knows, or to its end.
 function buildOutage(m, s) {
   const [purpose, command] = {
-    down: ['Read the reason in the section “checks”', 'serf info'],
+    down: ['See the reason under “checks”', 'serf info'],
     deploying: ['See the run and its checks', 'serf info'],
-    drained: ['Put it back', withName('serf tags -delete', `drain_${s.service}`)],
+    drained: ['Put it back in service', withName('serf tags -delete', `drain_${s.service}`)],
   }[s.state];
   return h(
     'div',
     { class: `cause ${outageLook(s)}` },
     h('b', null, name(outageText(s, 'went down'))),
-    h('p', { class: 'muted' }, s.since ? `At ${clock(s.since)}, ${ago(Date.parse(s.since))}` : 'This agent has not seen when.'),
+    h('p', { class: 'muted' }, s.since ? `At ${clock(s.since)}, ${ago(Date.parse(s.since))}` : 'This agent did not see when it happened.'),
     command && h('ul', null, buildStep([[purpose, ', on ', name(shorten(m.name, 60))], command])),
   );
 }
@@ -160,7 +160,7 @@ export function drawMember(title, m, history, self) {
     history.changes.map((change) => ({ key: change, version: [clock(change.time)], build: () => buildChange(change) })),
   );
   $('no-history').hidden = history.changes.length > 0;
-  $('no-history').textContent = sentence(history.problem) || 'No change among the latest events of this agent.';
+  $('no-history').textContent = sentence(history.problem) || 'No changes in this agent’s recent events.';
 }
 
 // copy selects the command before a button, and puts it on the clipboard.

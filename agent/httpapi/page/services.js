@@ -62,7 +62,7 @@ export function installOutcome(m, earlier) {
     } else if (after && after !== before) {
       const old = before === unfinished ? earlier.get(key) : before;
       earlier.delete(key);
-      if (old === after) return { service, look: 'warn', text: `returned to ${service} ${after}` };
+      if (old === after) return { service, look: 'warn', text: `reverted to ${service} ${after}` };
       return { service, look: false, text: `installed ${service} ${after}${old ? `, replacing ${old}` : ''}` };
     }
   }

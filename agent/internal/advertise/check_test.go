@@ -282,7 +282,7 @@ func TestLogDoesNotOfferThePresentNetwork(t *testing.T) {
 		p, _ := b.NoteState(withPort("10.9.0.100").Addr(), seed, tableOf(true, alive("db", b.current())), true)
 		go b.Test(t.Context(), p, acksAtSource)
 		time.Sleep(time.Minute)
-		b.wantLines("the network of these addresses, which must not contain 10.8.0.1", 1)
+		b.wantLines("the network that contains those addresses, which must not contain 10.8.0.1", 1)
 		testutil.Want(t, "remedy", strings.Join(linesAbout(b.cfg.Log, "-advertise="), "\n"), "-advertise=10.9.0.100:7946")
 	})
 }

@@ -12,7 +12,7 @@ import (
 func WarnPublic(log *journal.Journal, bound, advertised netip.Addr, configured, encrypted bool) {
 	if bound == netip.IPv4Unspecified() && !configured && netaddr.IsPublic(advertised) {
 		log.Printf(journal.Warn, "agent", "this host has only public addresses: members reach this agent at %v "+
-			"(-advertise or -bind chooses another address)", advertised)
+			"(use -advertise or -bind to choose another address)", advertised)
 	}
 	if bound.IsUnspecified() {
 		bound = advertised

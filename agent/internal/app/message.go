@@ -16,7 +16,7 @@ const (
 	NoReceiverText    = "no application receives messages"
 	OtherReceiverText = "another member has the address"
 	failedText        = "application failed to process the message"
-	unfinishedText    = "application has not finished in time"
+	unfinishedText    = "application did not finish in time"
 )
 
 // onMessageName is the name of the calls that pass on messages.

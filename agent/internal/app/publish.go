@@ -56,7 +56,7 @@ func (p *Publisher) Add(now time.Time, key string, payload []byte) error {
 	}
 	added := p.sender.Add(now.Sub(p.start), key, payload)
 	if !added {
-		return fmt.Errorf("%d messages wait for other members: %w", updates.QueueMax, eventbus.ErrQueueFull)
+		return fmt.Errorf("%d messages are queued for other members: %w", updates.QueueMax, eventbus.ErrQueueFull)
 	}
 	return nil
 }
@@ -108,12 +108,12 @@ func (p *Publisher) Flush(now time.Time, leaving bool, send func(member string, 
 		p.room = nil
 	}
 	if name := p.sender.Slowest(); p.room != nil && name != "" {
-		p.calls.log.PrintfLimited("updates wait", journal.Info, "agent", "Publish waits for member %s", journal.QuoteUnprintable(name))
+		p.calls.log.PrintfLimited("updates wait", journal.Info, "agent", "Publish is waiting for member %s", journal.QuoteUnprintable(name))
 	}
 	if n, members := p.sender.TakeDropped(); n > 0 {
 		p.calls.messagesDropped.Add(uint64(n))
 		p.calls.log.PrintfLimited("updates dropped", journal.Warn, "agent",
-			"dropped updates for members that are slow or cannot be reached: %s", logtext.SomeNames(members))
+			"dropped updates for members that are slow or unreachable: %s", logtext.SomeNames(members))
 	}
 }
 

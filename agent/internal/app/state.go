@@ -39,7 +39,7 @@ type State interface {
 var ErrStateTooLarge = errors.New("agent: application state too large")
 
 // errLocalPanicked is sent to peers instead of the value of the panic, which may contain anything.
-var errLocalPanicked = errors.New("State.Local has panicked")
+var errLocalPanicked = errors.New("State.Local panicked")
 
 // SharedState adds the state of the application to push/pulls, and passes on those of peers.
 type SharedState struct {
@@ -95,7 +95,7 @@ func (s *SharedState) local(ctx context.Context, join bool) membership.Applicati
 	}
 	if ctx.Err() == nil {
 		s.calls.log.PrintfLimited("state timeout", journal.Warn, "agent",
-			"push/pull without the state of the application, which has been busy for %v", s.timeout)
+			"push/pull omits the application state: the application has been busy for %v", s.timeout)
 	}
 	return membership.ApplicationState{From: s.name, Error: s.errBusy().Error()}
 }
@@ -255,7 +255,7 @@ func (s *SharedState) Merge(peer *membership.ApplicationState, known bool) *Merg
 	})
 	if queued == nil {
 		s.calls.statesDropped.Add(1) // a later push/pull has it, too
-		o.end(errors.New("too many calls wait for the local application"))
+		o.end(errors.New("too many calls are waiting for the local application"))
 	}
 	return o
 }

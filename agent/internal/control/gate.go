@@ -18,7 +18,7 @@ var (
 	// ErrWrongToken means that a token is not known.
 	ErrWrongToken = errors.New("wrong token")
 	// ErrRevoked ends an operation whose token was removed, or has a lower role now.
-	ErrRevoked = errors.New("its token was removed or has a lower role now")
+	ErrRevoked = errors.New("its token was removed or now has a lower role")
 )
 
 // Gate checks the tokens of clients.

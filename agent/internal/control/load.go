@@ -24,7 +24,7 @@ const (
 )
 
 // ErrOverloaded means that a request has waited too long for those of other clients.
-var ErrOverloaded = errors.New("the agent is busy with the requests of other clients; try again")
+var ErrOverloaded = errors.New("the agent is busy with requests from other clients; try again")
 
 // ErrSlowFilter means that a filter has used up its time. The cause can be the filter or the host.
 var ErrSlowFilter = errors.New("matching took more")

@@ -62,7 +62,7 @@ func TestLatestAnswerOfAHostExplainsItsFailure(t *testing.T) {
 		"its host accepted a connection, but the agent did not reply":   {"| refused silent", "| silent refused ping", "| silent refused ping-nat"},
 		"the network or a firewall reported its host as unreachable":    {"| rejected", "| host-down", "| no-route"},
 		"it encrypts with a key that this agent does not have":          {"| other-key"},
-		"it does not have the primary key of this agent":                {"| lacks-key"},
+		"it does not have this agent's primary key":                     {"| lacks-key"},
 		"it has no key, but this agent has one":                         {"| unencrypted"},
 		"it has a key, but this agent has none":                         {"| encrypted"},
 		"a program at its address closed the connection without an ack": {"| closed"},

@@ -155,7 +155,7 @@ func causeOf(o diag.Outcome) (cause, detail string) {
 	case diag.OtherKey:
 		return KeyMismatch, "it encrypts with a key that this agent does not have"
 	case diag.LacksKey:
-		return KeyMismatch, "it does not have the primary key of this agent"
+		return KeyMismatch, "it does not have this agent's primary key"
 	case diag.Unencrypted:
 		return KeyMismatch, "it has no key, but this agent has one"
 	case diag.Encrypted:

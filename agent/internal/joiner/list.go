@@ -99,8 +99,8 @@ func (j *Joiner) joinLists(addrs []string) (lists []*joinList, hosts []string, f
 		case l == nil:
 			hosts = append(hosts, text)
 		case l.isLocal() && !l.isSeed:
-			failures = append(failures, fmt.Errorf("%s is not allowed here: addresses with file: and exec: must be in the "+
-				"configuration of the agent", journal.QuoteUnprintable(l.text)))
+			failures = append(failures, fmt.Errorf("%s is not allowed here: file: and exec: addresses must be set in the "+
+				"agent's configuration", journal.QuoteUnprintable(l.text)))
 		default:
 			lists = append(lists, l)
 		}
@@ -205,7 +205,7 @@ func lookUpSRV(ctx context.Context, r Resolver, name string) ([]string, error) {
 	}
 	s, ok := r.(srvResolver)
 	if !ok {
-		return nil, fmt.Errorf("the resolver %T has no method LookupSRV", r)
+		return nil, fmt.Errorf("the resolver %T does not implement LookupSRV", r)
 	}
 	_, records, err := s.LookupSRV(ctx, "", "", name)
 	var addrs []string

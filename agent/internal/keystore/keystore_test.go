@@ -75,7 +75,7 @@ func TestHungKeyringFileDoesNotBlockClose(t *testing.T) {
 		case <-time.After(time.Second):
 		}
 		k.Close()
-		if n := countLines(k.cfg.Log, "[ERR] agent: failed to write the keyring file: the disk has not answered within 5s"); n != 1 {
+		if n := countLines(k.cfg.Log, "[ERR] agent: failed to write the keyring file: the disk did not respond within 5s"); n != 1 {
 			t.Errorf("got %d lines about the disk in %v", n, k.cfg.Log.Tail())
 		}
 	})
@@ -139,7 +139,7 @@ func TestFailedWriteIsReportedAndLaterConfirmed(t *testing.T) {
 		k := open(t, Config{KeyringFile: filepath.Join(dir, "keyring")})
 		defer k.Close()
 		k.Apply(membership.KeyChange{Generation: 7, Keys: testKeyring(t, 'b').Keys()})
-		if w := <-k.Writes(); w.Generation != 7 || !strings.HasSuffix(fmt.Sprint(w.Err), "the change is in effect, and the agent keeps trying") {
+		if w := <-k.Writes(); w.Generation != 7 || !strings.HasSuffix(fmt.Sprint(w.Err), "the change is in effect, and the agent will keep retrying") {
 			t.Errorf("got %v", w)
 		}
 		testutil.Require(t, os.Mkdir(dir, 0o700))

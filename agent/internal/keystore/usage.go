@@ -217,7 +217,7 @@ func (u *keyUsage) add(members int) {
 		isFirst := u.warned.CompareAndSwap(false, true)
 		if isFirst {
 			u.log.Printf(journal.Warn, "agent", "this agent has encrypted %d messages with the current key. "+
-				"If all %d members have done so, AES-GCM has reached its limit: change the key (serf keys), "+
+				"If all %d members have done the same, AES-GCM has reached its limit: change the key (serf keys), "+
 				"or use the cipher %v", n, members, envelope.XChaCha20)
 		}
 	}

@@ -23,7 +23,7 @@ func TestFailedTransportIsLoggedUnlessStopping(t *testing.T) {
 			l.AcceptStreams(nil)
 			log := fmt.Sprint(l.cfg.Log.Tail())
 			for _, what := range []string{"packets", "streams"} {
-				testutil.Want(t, "lines about "+what, strings.Count(log, "receives no more "+what+": "), want)
+				testutil.Want(t, "lines about "+what, strings.Count(log, "can no longer receive "+what+": "), want)
 			}
 		})
 	}

@@ -182,7 +182,7 @@ func logVoteResult(log *journal.Journal, n membership.Notice) {
 	case n.Lost:
 		log.Printf(journal.Warn, "serf", "minority in name conflict resolution, quiting [%d / %d]", n.VotesFor, n.Votes)
 	case n.Target.Addr.IsValid():
-		log.Printf(journal.Info, "serf", "minority in name conflict resolution [%d / %d], but %v does not respond; keeping the name",
+		log.Printf(journal.Info, "serf", "minority in name conflict resolution [%d / %d], but %v is not responding; keeping the name",
 			n.VotesFor, n.Votes, netaddr.Unmap(n.Target.Addr))
 	case 2*n.VotesFor > n.Votes:
 		log.Printf(journal.Info, "serf", "majority in name conflict resolution [%d / %d]", n.VotesFor, n.Votes)

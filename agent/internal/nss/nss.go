@@ -28,7 +28,7 @@ const configBytesMax = 64 << 10
 const getentNotFound = 2
 
 // ErrUncertain is wrapped by the error "no such host" if an outage would have the same result.
-var ErrUncertain = errors.New("the name is unknown, or a name server does not respond")
+var ErrUncertain = errors.New("the name is unknown, or a name server is not responding")
 
 // Resolver looks up host names by the sources that the name service switch of the C library
 // uses.
@@ -55,7 +55,7 @@ func (r Resolver) LookupNetIP(ctx context.Context, network, host string) ([]neti
 	}
 	addrs, plainErr := r.plain.LookupNetIP(ctx, network, host)
 	if plainErr != nil {
-		return nil, fmt.Errorf("%w (asked only /etc/hosts and DNS, not %s: %w)", plainErr, strings.Join(sources, ", "), err)
+		return nil, fmt.Errorf("%w (checked only /etc/hosts and DNS, not %s: %w)", plainErr, strings.Join(sources, ", "), err)
 	}
 	return addrs, nil
 }

@@ -39,7 +39,7 @@ func TestLookupUsesNameServiceSwitch(t *testing.T) {
 		{"#hosts: files myhostname\npasswd: files sss", "", "db1.localhost", "[10.0.0.1] <nil>"},
 		{"hosts: files myhostname sss dns", "/no/getent", "db1.localhost", "[10.0.0.1] <nil>"},
 		{"hosts: files myhostname sss dns", "/no/getent", "nope", "[] " + fmt.Sprintf(unknown, "nope") +
-			" (asked only /etc/hosts and DNS, not myhostname, sss: fork/exec /no/getent: no such file or directory)"},
+			" (checked only /etc/hosts and DNS, not myhostname, sss: fork/exec /no/getent: no such file or directory)"},
 	} {
 		dir := t.TempDir()
 		r := Resolver{config: filepath.Join(dir, "nsswitch.conf"), getent: tt.getent, plain: plain}

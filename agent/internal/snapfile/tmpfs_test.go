@@ -58,7 +58,7 @@ func TestFullTmpfs(t *testing.T) {
 	go s.run()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*retryIntervalMax)
 	defer cancel()
-	for ctx.Err() == nil && len(logLines(log, "succeed again")) == 0 {
+	for ctx.Err() == nil && len(logLines(log, "succeeding again")) == 0 {
 		<-time.After(flushInterval) // the writer retries
 	}
 	text, err := os.ReadFile(path)

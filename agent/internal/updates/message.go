@@ -22,7 +22,7 @@ const (
 )
 
 // ErrMalformed is returned for datagrams that cannot be decoded.
-var ErrMalformed = errors.New("malformed datagram of an application")
+var ErrMalformed = errors.New("malformed application datagram")
 
 // batch is the header of a packet with the updates from from to to, without to and without those
 // that were replaced. Each follows as its number minus from, its length, and its bytes. A batch

@@ -28,7 +28,7 @@ func Mistake(addr string) string {
 	}
 	// Settings may contain anything, but "${SEED:=a}" is a variable.
 	if HasSettings(addr) && (!IsTemplate(addr) || strings.Contains(addr, "provider=")) {
-		return `no host name contains "="; to ask a cloud for its hosts, use exec:COMMAND`
+		return `a host name cannot contain "="; to get hosts from a cloud provider, use exec:COMMAND`
 	}
 	if kind, rest, found := strings.Cut(addr, "+"); found && (kind == "dns" || kind == "srv" || kind == "dnssrv") {
 		addr = rest
@@ -37,7 +37,7 @@ func Mistake(addr string) string {
 		return "it is a network, not a host; list the addresses of two or three members"
 	}
 	if strings.Contains(addr, "://") {
-		return "it is a URL; write HOST or HOST:PORT"
+		return "it is a URL; use HOST or HOST:PORT"
 	}
 	if _, host, named := strings.Cut(addr, "/"); named { // names of members can be any text
 		addr = host
@@ -48,7 +48,7 @@ func Mistake(addr string) string {
 // LineMistake is Mistake for a line of a file, which cannot be another list.
 func LineMistake(line string) string {
 	if _, isLocal := ParseSource(line); isLocal || strings.Contains(line, "dns+") || strings.Contains(line, "srv+") {
-		return "a list cannot contain other lists; write HOST or HOST:PORT"
+		return "a list cannot contain other lists; use HOST or HOST:PORT"
 	}
 	return Mistake(line)
 }
@@ -76,7 +76,7 @@ func hostMistake(text string) string {
 	isIP := func(text string) bool { _, err := netip.ParseAddr(text); return err == nil }
 	switch {
 	case IsTemplate(text), strings.Contains(text, "$"):
-		return "it contains a variable that was not replaced; write its value"
+		return "it contains a variable that was not expanded; use its value instead"
 	case strings.ContainsAny(text, Quotes):
 		return "it contains quotation marks; remove them"
 	case strings.ContainsAny(text, ",;") || len(strings.Fields(text)) > 1:
@@ -86,24 +86,24 @@ func hostMistake(text string) string {
 	case strings.Contains(host, "+"):
 		return "its prefix is unknown; use dns+ or srv+"
 	case strings.Contains(host, ":"):
-		return "it is not an IPv6 address; write HOST:PORT or [IPV6]:PORT"
+		return "it is not an IPv6 address; use HOST:PORT or [IPV6]:PORT"
 	case strings.ContainsFunc(host, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsGraphic(r) }):
 		return "it contains a space or an invisible character; remove it"
 	case strings.Trim(host, "0123456789.") == "":
-		return "it is neither an IP address nor a host name; write four numbers from 0 to 255 without leading zeros"
+		return "it is neither an IP address nor a host name; use four numbers from 0 to 255 without leading zeros"
 	case strings.HasPrefix(host, "-") || strings.HasPrefix(host, ".") || strings.Contains(host, ".."):
-		return "a part of the host name is missing; check for a variable that was empty"
+		return "part of the host name is missing; check for an empty variable"
 	case strings.ContainsFunc(host, func(r rune) bool {
 		return !unicode.In(r, unicode.Letter, unicode.Digit, unicode.Mark) && !strings.ContainsRune(".-_", r)
 	}):
-		return "it contains a character that no host name has; write HOST or HOST:PORT"
+		return "it contains a character that is not allowed in host names; use HOST or HOST:PORT"
 	}
 	return ""
 }
 
 func (s Source) mistake() string {
 	if IsTemplate(s.file) {
-		return "it contains a variable that was not replaced; write its value"
+		return "it contains a variable that was not expanded; use its value instead"
 	}
 	return procgroup.Mistake(s.command)
 }

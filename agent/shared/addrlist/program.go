@@ -33,7 +33,7 @@ const (
 // result, even if the program has printed a message.
 var ErrEmptyOutput = errors.New("the program printed no addresses")
 
-var errStuck = errors.New("the program has exceeded its time, and has processes that cannot be killed; it runs again when they have exited")
+var errStuck = errors.New("the program timed out and left processes that cannot be killed; it will run again once they exit")
 
 var errFlood = fmt.Errorf("the program printed more than %d bytes; print only some of the addresses", bytesMax)
 
@@ -49,7 +49,7 @@ func (s Source) run(ctx context.Context, timeout time.Duration) ([]Entry, error)
 	cmd, err := procgroup.Command(ctx, s.program)
 	// Only a disk delays the search for so long, and no process exists that could be killed.
 	if err == errTimeout && timeout >= diskwait.Timeout {
-		err = fmt.Errorf("the program has not started after %v: %w", timeout, diskwait.ErrHung)
+		err = fmt.Errorf("the program did not start within %v: %w", timeout, diskwait.ErrHung)
 	}
 	if err != nil {
 		return nil, s.redactStartError(err)
@@ -114,8 +114,8 @@ func parseOutput(text string) ([]Entry, error) {
 			_, hostErr := netip.ParseAddr(strings.Trim(a, "[]"))
 			_, portErr := netip.ParseAddrPort(a)
 			if hostErr != nil && portErr != nil {
-				return nil, fmt.Errorf("line %d of the program's output has other text than IP addresses; "+
-					"want them with or without a port, separated by spaces or lines", number)
+				return nil, fmt.Errorf("line %d of the program's output contains something other than IP addresses; "+
+					"want IP or IP:PORT, separated by spaces or newlines", number)
 			}
 			entries = append(entries, Entry{Addr: a})
 		}

@@ -49,7 +49,7 @@ func Redact(addr string) string {
 func (s Source) redactStartError(err error) error {
 	quotesName := errors.As(err, new(*exec.Error)) || errors.As(err, new(*fs.PathError))
 	if quotesName && hideSecrets(s.program[0]) != s.program[0] {
-		return errors.New("the first word is not a program; no shell runs the command, so put env before a variable")
+		return errors.New("the first word is not a program; the command runs without a shell, so use env to set a variable")
 	}
 	return err
 }

@@ -111,7 +111,7 @@ func (s Source) Read(ctx context.Context) ([]Entry, error) {
 		}
 	}
 	if len(entries) == 0 {
-		return nil, fmt.Errorf("%s contains no addresses; write one per line", s.file)
+		return nil, fmt.Errorf("%s contains no addresses; list one per line", s.file)
 	}
 	return entries, nil
 }

@@ -50,9 +50,9 @@ func TestFile(t *testing.T) {
 		{"without the last line break", "10.0.0.1\n10.0.0.2", 2, ""},
 		{"with thousands of addresses", many, 20_000, ""},
 		{"UTF-16", "\xff\xfe1\x000\x00.\x000\x00.\x000\x00.\x001\x00", 1, ""},
-		{"empty", "", 0, "PATH contains no addresses; write one per line"},
-		{"only comments", "#10.0.0.1", 0, "PATH contains no addresses; write one per line"},
-		{"too large", many + many, 0, "PATH has more than 1048576 bytes"},
+		{"empty", "", 0, "PATH contains no addresses; list one per line"},
+		{"only comments", "#10.0.0.1", 0, "PATH contains no addresses; list one per line"},
+		{"too large", many + many, 0, "PATH is larger than 1048576 bytes"},
 		{"binary", "10.0.0.1\n\x00\x00", 0, "PATH: line 2, column 1: a zero byte, as in binary files and in UTF-16 without " +
 			"a byte order mark; save the file as UTF-8"},
 	} {
@@ -72,8 +72,8 @@ func TestFile(t *testing.T) {
 }
 
 func TestProgram(t *testing.T) {
-	const other = " of the program's output has other text than IP addresses; " +
-		"want them with or without a port, separated by spaces or lines"
+	const other = " of the program's output contains something other than IP addresses; " +
+		"want IP or IP:PORT, separated by spaces or newlines"
 	for _, tt := range []struct{ script, want, err string }{
 		{"echo 10.0.0.1 10.0.0.2:7000; echo fd00::1 '[fd00::2]:1'", "10.0.0.1 10.0.0.2:7000 fd00::1 [fd00::2]:1", ""},
 		{"echo 10.0.0.1; echo slow >&2", "10.0.0.1", ""},

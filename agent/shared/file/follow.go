@@ -16,7 +16,7 @@ func IsPipe(path string) bool {
 func isPipe(info fs.FileInfo) bool { return !info.Mode().IsRegular() && !info.IsDir() }
 
 // ErrLatePipe is the error for a pipe that has appeared while the agent runs.
-var ErrLatePipe = errors.New("a pipe is read only at the start; use a regular file, or restart the agent")
+var ErrLatePipe = errors.New("a pipe is only read at startup; use a regular file, or restart the agent")
 
 // A Follower notices when a file has to be read again. It is not safe for concurrent use.
 type Follower struct {

@@ -10,7 +10,7 @@ import (
 
 func TestCommaIsAdvisedOnlyWhereItHelps(t *testing.T) {
 	for want, texts := range map[string][]string{
-		"a comma is missing before this": {
+		"a comma is missing before this point": {
 			`["a" "b"]`, `["a""b"]`, `[1 -2 3]`, `[true false]`, `[{} {"a": 1}]`, `[[1] []]`, `{"a": [] "b": 1 "c": 2}`, `["a" "b"`,
 		},
 		"": {

@@ -39,7 +39,7 @@ func SyntaxHint(text []byte, err error) string {
 	}
 	offset := validBytes(text)
 	if offset == len(text) {
-		return `the file ends too early: a }, a ] or a " is missing`
+		return `unexpected end of file: a closing }, ] or " is missing`
 	}
 	before, rest := text[:offset], text[offset:]
 	line, column := Position(before)
@@ -83,40 +83,40 @@ func syntaxCause(before, rest []byte) string {
 	case inString && r == '\\':
 		return `write \\ for a backslash`
 	case inString:
-		return `a text must end in the line in which it begins; write \n for a line end and \t for a tab`
+		return `a string cannot span lines; write \n for a newline and \t for a tab`
 	case bytes.HasPrefix(rest, []byte("```")):
 		return "remove the lines that begin with ```"
 	case r == '#', bytes.HasPrefix(rest, []byte("//")), bytes.HasPrefix(rest, []byte("/*")):
-		return "remove this comment: JSON has none"
+		return "remove this comment: JSON does not allow comments"
 	case (r == '}' || r == ']') && bytes.HasSuffix(bytes.TrimSpace(before), []byte(",")):
 		return fmt.Sprintf("remove the comma before %c", r)
 	case r == ',' && bytes.HasSuffix(bytes.TrimSpace(before), []byte(",")):
 		return "remove one of the two commas"
 	case strings.ContainsRune(`'“”„‟‘’‚«»`, r):
-		return `write " for quotation marks`
+		return `use " to quote strings`
 	case isInvisible(r):
 		return fmt.Sprintf("remove the invisible character %U", r)
 	case r == '=' && allows(":"):
-		return "write : between a key and its value"
+		return "put : between a key and its value"
 	case afterValue && continuesWord(before, r):
 		return quotationMarks // for example 10.0.0.1, 30s or 0600
 	case afterValue && lacksComma(before, rest):
-		return "a comma is missing before this"
+		return "a comma is missing before this point"
 	case afterValue:
 		return ""
 	case allows(`"":`):
 		return quotationMarks
 	case !bytes.ContainsAny(before, "{["):
-		return "the file is not in JSON"
+		return "the file is not JSON"
 	case r == 'T', r == 'F', r == 'N':
-		return "write true, false and null in lower case; texts need quotation marks"
+		return "write true, false and null in lower case; strings must be quoted"
 	case unicode.IsLetter(r):
 		return quotationMarks
 	}
 	return ""
 }
 
-const quotationMarks = `texts need quotation marks, as in "text"`
+const quotationMarks = `strings must be quoted, as in "text"`
 
 // lacksComma reports whether rest begins with a key or a value that would be valid after a comma.
 // A comma does not repair a wrong bracket, or the inner quotation marks of "echo "$X"".

@@ -46,7 +46,7 @@ func ReadAll(r io.Reader, name string, bytesMax int) ([]byte, error) {
 		return nil, err
 	}
 	if len(content) > bytesMax {
-		return nil, fmt.Errorf("%s has more than %d bytes", name, bytesMax)
+		return nil, fmt.Errorf("%s is larger than %d bytes", name, bytesMax)
 	}
 	return content, nil
 }

@@ -14,7 +14,7 @@ func TestReadIsBounded(t *testing.T) {
 	if got, err := Read(path, 4); err != nil || string(got) != "four" {
 		t.Errorf("Read of 4 bytes: %q, %v", got, err)
 	}
-	if _, err := Read(path, 3); err == nil || !strings.HasSuffix(err.Error(), "file has more than 3 bytes") {
+	if _, err := Read(path, 3); err == nil || !strings.HasSuffix(err.Error(), "file is larger than 3 bytes") {
 		t.Errorf("Read of one byte too many: %v", err)
 	}
 }

@@ -90,6 +90,6 @@ func (r *Rights) notKept(path string, exists bool) error {
 	if !exists {
 		remedy = fmt.Sprintf("install -o %d -g %d -m %04o /dev/null %s", os.Geteuid(), r.GID, r.Mode|0o600, word)
 	}
-	return fmt.Errorf("this user cannot keep the owner %d:%d of the file, so its readers would change; as root, run %s",
+	return fmt.Errorf("this user cannot preserve the file's owner %d:%d, which would change who can read it; as root, run %s",
 		r.UID, r.GID, remedy)
 }

@@ -43,7 +43,7 @@ func decodeTags(content []byte) (map[string]string, error) {
 		case string, nil:
 			tags[name], _ = value.(string)
 		case float64, bool:
-			return nil, fmt.Errorf("the value of %q needs quotation marks", name)
+			return nil, fmt.Errorf("the value of %q must be quoted", name)
 		default:
 			return nil, fmt.Errorf("the value of %q must not be an object or an array", name)
 		}

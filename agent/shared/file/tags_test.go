@@ -22,12 +22,12 @@ func TestErrorOfTagsFileNamesTheCause(t *testing.T) {
 	for content, want := range map[string]string{
 		`["a"]`:                             decode + "the file does not contain a JSON object",
 		`"{}"`:                              decode + "the file does not contain a JSON object",
-		`{"a": "", "port": 80, "z": 1}`:     decode + `the value of "port" needs quotation marks`,
-		`{"example.com/on~": true}`:         decode + `the value of "example.com/on~" needs quotation marks`,
+		`{"a": "", "port": 80, "z": 1}`:     decode + `the value of "port" must be quoted`,
+		`{"example.com/on~": true}`:         decode + `the value of "example.com/on~" must be quoted`,
 		`{"a": {"b": "c"}}`:                 decode + `the value of "a" must not be an object or an array`,
 		`{"a": ["b"]}`:                      decode + `the value of "a" must not be an object or an array`,
 		"{\n\"a\": \"K\xf6ln\"}":            decode + "line 2, column 8: the byte 0xf6, which is not valid in UTF-8; save the file as UTF-8",
-		strings.Repeat(" ", tagsBytesMax+1): "Failed to read tags file: " + path + " has more than 1048576 bytes",
+		strings.Repeat(" ", tagsBytesMax+1): "Failed to read tags file: " + path + " is larger than 1048576 bytes",
 	} {
 		testutil.WriteFile(t, path, content)
 		if tags, _, err := ReadTags(path); tags != nil || err == nil || err.Error() != want {

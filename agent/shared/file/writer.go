@@ -10,7 +10,7 @@ import (
 const Patience = 5 * time.Second
 
 // ErrHangs reports that the disk took longer than Patience. The content may still be written later.
-var ErrHangs = fmt.Errorf("the disk has not answered within %v", Patience)
+var ErrHangs = fmt.Errorf("the disk did not respond within %v", Patience)
 
 // retryInterval is the time between attempts to replace a file after an error.
 const retryInterval = time.Second

@@ -28,7 +28,7 @@ func (l List) NetworkOf(ip netip.Addr) (network netip.Prefix, isFound bool) {
 // the network that "advertise" names now, if any. The text never offers that network again.
 func (l List) OrNetwork(ip netip.Addr, present netip.Prefix) string {
 	if network, isFound := l.NetworkOf(ip); isFound && network != present {
-		return fmt.Sprintf(" (or -advertise=%v, which suits all hosts of that network)", network)
+		return fmt.Sprintf(" (or -advertise=%v, which works for every host in that network)", network)
 	}
 	if present.Contains(ip.Unmap()) {
 		return ""
@@ -37,8 +37,8 @@ func (l List) OrNetwork(ip netip.Addr, present netip.Prefix) string {
 	// network.
 	for _, a := range l {
 		if a.IP() == ip.Unmap() && a.Prefix.IsSingleIP() && a.IP().IsGlobalUnicast() && !l.hasNeighbour(a) {
-			return " (or -advertise with a network that contains this address and those of the other hosts, " +
-				"but no other address of this host)"
+			return " (or -advertise with a network that contains this address and the other hosts' addresses, " +
+				"but no other address on this host)"
 		}
 	}
 	return ""

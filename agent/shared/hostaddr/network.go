@@ -48,11 +48,11 @@ func (e AmbiguousError) Addrs() List { return e.best[:min(len(e.best), described
 func CheckNetwork(network netip.Prefix) error {
 	switch ip := network.Masked().Addr(); {
 	case ip.Is4In6():
-		return fmt.Errorf("the network %v has IPv4 addresses in the form of IPv6: want a form such as 10.0.0.0/24", network)
+		return fmt.Errorf("the network %v uses IPv4-mapped IPv6 addresses: want a value such as 10.0.0.0/24", network)
 	case ip.IsMulticast():
-		return fmt.Errorf("the network %v has only multicast addresses", network)
+		return fmt.Errorf("the network %v contains only multicast addresses", network)
 	case ip.Is6() && ip.IsLinkLocalUnicast():
-		return fmt.Errorf("the network %v has only link-local addresses, which members cannot use", network)
+		return fmt.Errorf("the network %v contains only link-local addresses, which members cannot use", network)
 	}
 	return nil
 }

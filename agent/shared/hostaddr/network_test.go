@@ -142,7 +142,7 @@ func TestAdviceDoesNotOfferThePresentNetwork(t *testing.T) {
 		{"10.9.0.3", "10.0.0.0/8", "-advertise=10.9.0.0/24,"},
 		{"10.8.0.3", "10.0.0.0/8", ""},
 		{"::ffff:10.8.0.3", "10.8.0.0/24", ""},
-		{"10.8.0.3", "10.88.0.0/16", "but no other address of this host"},
+		{"10.8.0.3", "10.88.0.0/16", "but no other address on this host"},
 	} {
 		got := host.OrNetwork(netip.MustParseAddr(tt.ip), netip.MustParsePrefix(tt.present))
 		if !strings.Contains(got, tt.offer) || (got == "") != (tt.offer == "") {

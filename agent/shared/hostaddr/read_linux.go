@@ -17,7 +17,7 @@ func readAddrs(interfaces []net.Interface) (list List, err error) {
 		messages, err = syscall.ParseNetlinkMessage(dump)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the addresses of this host: %w", err)
+		return nil, fmt.Errorf("read this host's addresses: %w", err)
 	}
 	byIndex := make(map[int]*net.Interface, len(interfaces))
 	for i := range interfaces {

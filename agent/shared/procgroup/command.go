@@ -45,7 +45,7 @@ func explainLimit(err error, program string) error {
 	if !errors.Is(err, syscall.EAGAIN) {
 		return err
 	}
-	return fmt.Errorf("%w (possibly the user or the service has reached its limit of processes)",
+	return fmt.Errorf("%w (the user or service may have reached its process limit)",
 		startError(program, syscall.EAGAIN))
 }
 

@@ -76,7 +76,7 @@ func TestFileThatCannotStartNeverRunsInAShell(t *testing.T) {
 		{"foreign interpreter", "#!" + foreign + "\nexit 0\n", ""},
 		{"own interpreter", "#!" + dir + "/own\nexit 0\n", ""},
 		{"missing interpreter", "#!/no/sh\n", ": its interpreter /no/sh does not exist"},
-		{"Windows", "#!/bin/sh\r\nexit 0\r\n", ": the file has Windows line ends; save it with Unix line ends"},
+		{"Windows", "#!/bin/sh\r\nexit 0\r\n", ": the file has Windows line endings; save it with Unix line endings"},
 		{"only magic", "\x7fELF\nexit 0\n", ""},
 		{"truncated", sh[:100], ""},
 		{"object file", overwrite(sh, 16, "\x01\x01"), ""},

@@ -39,7 +39,7 @@ func CheckCommand(words []string, isWhole bool) (program string, _ error) {
 		case isShell && len(words) > 1 && isMissing(words[1]):
 			return program, fmt.Errorf("the script %q does not exist", words[1])
 		case isShell && isWhole && dropsArguments(words[1:]):
-			return program, errors.New("-c runs only the next word; put the whole command in quotation marks")
+			return program, errors.New("-c runs only the next word; put the whole command in quotes")
 		}
 		words = command
 	}
@@ -165,7 +165,7 @@ func checkFirstLine(head []byte) error {
 	case bytes.HasPrefix(line, []byte("\uFEFF")), bytes.HasPrefix(line, []byte{0xFF, 0xFE}), bytes.HasPrefix(line, []byte{0xFE, 0xFF}):
 		return errors.New("the file begins with a byte order mark; save it as UTF-8 without one")
 	case bytes.HasPrefix(line, []byte("#!")) && bytes.HasSuffix(line, []byte("\r")):
-		return errors.New("the file has Windows line ends; save it with Unix line ends")
+		return errors.New("the file has Windows line endings; save it with Unix line endings")
 	}
 	return checkInterpreter(line)
 }

@@ -116,7 +116,7 @@ func takeToken(ctx context.Context, tokens chan<- struct{}) bool {
 func (r *Streams) reject(direction string, limit int) {
 	r.rejected.Add(1)
 	r.cfg.Log.PrintfLimited(r.command+" streams "+direction, journal.Warn, "agent",
-		"Too many %s requests of %s, rejecting one (limit: %d)", direction, r.command, limit)
+		"Too many %s requests for %s, rejecting one (limit: %d)", direction, r.command, limit)
 }
 
 // Serve makes reply answer all further requests. It is called concurrently, outside the event loop.

@@ -29,7 +29,7 @@ const (
 
 // Errors of a write that exceeds a limit.
 var (
-	ErrTooLong = fmt.Errorf("a value can have at most %d bytes", TextBytesMax)
+	ErrTooLong = fmt.Errorf("a value can be at most %d bytes", TextBytesMax)
 	ErrFull    = fmt.Errorf("a cluster can have at most %d values; delete one first", ValuesMax)
 )
 
@@ -140,10 +140,10 @@ func Check(name, text string) error {
 	isUnprintable := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp) }
 	switch {
 	case !isName(name):
-		return fmt.Errorf("invalid name %.80q: want a letter or digit, and then up to %d letters, digits, dots, dashes or underscores",
+		return fmt.Errorf("invalid name %.80q: want a letter or digit followed by up to %d letters, digits, dots, dashes or underscores",
 			name, NameBytesMax-1)
 	case len(text) > TextBytesMax:
-		return fmt.Errorf("%w, and this one has %d", ErrTooLong, len(text))
+		return fmt.Errorf("%w, but this one is %d", ErrTooLong, len(text))
 	case !utf8.ValidString(text) || strings.ContainsFunc(text, isUnprintable):
 		return errors.New("a value must be one line of UTF-8 text without control characters")
 	}
