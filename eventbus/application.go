@@ -29,7 +29,7 @@ const (
 )
 
 // ErrNotApplication is returned by DecodeDirect for other queries.
-var ErrNotApplication = errors.New("not a message of an application")
+var ErrNotApplication = errors.New("not an application message")
 
 // ErrOtherReceiver is returned by Queries.ReceiveAfter for a datagram meant for another member.
 var ErrOtherReceiver = errors.New("message is for a former member at this address")

@@ -99,7 +99,7 @@ func (m *matcher) matchTag(filter []byte, tags map[string]string, steps *int) (b
 	// member miss its acks.
 	*steps -= e.compileSteps() + e.matchSteps(value)
 	if *steps < 0 {
-		err := fmt.Errorf("too costly for a value of %d bytes", len(value))
+		err := fmt.Errorf("too expensive for a value of %d bytes", len(value))
 		return false, &PatternError{Pattern: string(pattern), Err: err}
 	}
 	return e.re.MatchString(value), nil
@@ -171,7 +171,7 @@ func (m *matcher) selectTags(patterns map[string]string, tags []string) (tagSele
 		}
 		s.steps -= e.compileSteps()
 		if s.steps < 0 {
-			return s, fmt.Errorf("eventbus: %w %q: too costly together with the other tag filters",
+			return s, fmt.Errorf("eventbus: %w %q: too expensive in combination with the other tag filters",
 				ErrPattern, pattern)
 		}
 		s.filters = append(s.filters, tagFilter{tag, e, make(map[string]bool)})

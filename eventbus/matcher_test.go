@@ -170,7 +170,7 @@ func TestFiltersTooCostlyTogetherAreRejected(t *testing.T) {
 	tags["i"] = tags["h"] + "i"
 	_, _, err := newQueries(t).Start(start, &QueryParams{Name: "q", Tags: tags}, cluster(3), random())
 	wantError(t, "Start", err, ErrPattern)
-	if !strings.Contains(fmt.Sprint(err), "together") {
+	if !strings.Contains(fmt.Sprint(err), "in combination") {
 		t.Errorf("error %v does not give the reason", err)
 	}
 }
@@ -194,7 +194,7 @@ func TestFilterTooCostlyForValueIsReported(t *testing.T) {
 	_, m := ask(t, newQueries(t), QueryParams{Name: "q", Tags: map[string]string{"t": pattern}}, nil)
 	r, err := newQueries(t).ReceiveAfter(start, m, map[string]string{"t": strings.Repeat("a", 500)}, 0)
 	if r.Deliver || err != nil || r.BadPattern == nil || r.BadPattern.Pattern != pattern ||
-		!strings.Contains(r.BadPattern.Error(), "too costly for a value of 500 bytes") {
+		!strings.Contains(r.BadPattern.Error(), "too expensive for a value of 500 bytes") {
 		t.Errorf("delivered %v, bad pattern %v, error %v", r.Deliver, r.BadPattern, err)
 	}
 }

@@ -53,7 +53,7 @@ func (p *Pacer) Len() int { return p.pending.Len() }
 // Push adds a copy of e. It returns ErrQueueFull if PendingEventsMax or PendingBytesMax is reached.
 func (p *Pacer) Push(e PendingEvent) error {
 	if p.Len() >= PendingEventsMax || p.bytes+e.size() > PendingBytesMax {
-		return fmt.Errorf("eventbus: %w (%d wait); send them more slowly", ErrQueueFull, p.Len())
+		return fmt.Errorf("eventbus: %w (%d waiting); send them more slowly", ErrQueueFull, p.Len())
 	}
 	e.Payload = bytes.Clone(e.Payload)
 	p.pending.Push(e)

@@ -46,7 +46,7 @@ func compilePattern(pattern string, costMax int) (re *regexp.Regexp, instruction
 	estimate, runes := patternCost(parsed)
 	estimate += 2 // the first and the last instruction are always fail and match
 	if cost := estimate + int64(runes); cost > int64(costMax) {
-		return nil, 1, 0, fmt.Errorf("too costly (%d > %d instructions)", cost, costMax)
+		return nil, 1, 0, fmt.Errorf("too expensive (%d > %d instructions)", cost, costMax)
 	}
 	re, err = regexp.Compile(pattern)
 	return re, int(estimate), runes, err
@@ -55,13 +55,13 @@ func compilePattern(pattern string, costMax int) (re *regexp.Regexp, instruction
 // checkParsingCost returns an error if the parser would need too much time or memory.
 func checkParsingCost(pattern string) error {
 	if len(pattern) > parsedBytesMax {
-		return fmt.Errorf("too costly (%d > %d bytes)", len(pattern), parsedBytesMax)
+		return fmt.Errorf("too expensive (%d > %d bytes)", len(pattern), parsedBytesMax)
 	}
 	if n := countWide(pattern); n > wideMax {
-		return fmt.Errorf("too costly (%d > %d classes of characters beyond ASCII)", n, wideMax)
+		return fmt.Errorf("too expensive (%d > %d non-ASCII character classes)", n, wideMax)
 	}
 	if n := strings.Count(pattern[strings.LastIndex(pattern, ":]")+1:], "[:"); n > unclosedMax {
-		return fmt.Errorf(`too costly (%d > %d times "[:" without ":]")`, n, unclosedMax)
+		return fmt.Errorf(`too expensive (%d > %d occurrences of "[:" without ":]")`, n, unclosedMax)
 	}
 	return nil
 }

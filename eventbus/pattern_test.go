@@ -22,7 +22,7 @@ var bombs = []string{
 func TestExpensivePatternsAreRejectedBeforeTheyUseMemory(t *testing.T) {
 	for _, pattern := range bombs {
 		testutil.CheckMemoryLimit(t, len(pattern), 256<<10, func() {
-			if _, _, err := CompilePattern(pattern, programMax); err == nil || !strings.Contains(err.Error(), "too costly") {
+			if _, _, err := CompilePattern(pattern, programMax); err == nil || !strings.Contains(err.Error(), "too expensive") {
 				t.Errorf("%.20q…: got error %v", pattern, err)
 			}
 		})
@@ -33,8 +33,8 @@ func TestLongPatternsAreRejectedBeforeTheyAreParsed(t *testing.T) {
 	for pattern, want := range map[string]string{
 		strings.Repeat(".*", 1<<19):                        "(1048576 > 65536 bytes)",
 		strings.Repeat("[:", 1<<19):                        "(1048576 > 65536 bytes)",
-		strings.Repeat("[:", 1<<15):                        `(32768 > 256 times "[:"`,
-		"[[:alpha:]][" + strings.Repeat("[:x", 1000) + "]": `(1000 > 256 times "[:"`,
+		strings.Repeat("[:", 1<<15):                        `(32768 > 256 occurrences of "[:"`,
+		"[[:alpha:]][" + strings.Repeat("[:x", 1000) + "]": `(1000 > 256 occurrences of "[:"`,
 	} {
 		testutil.CheckMemoryLimit(t, len(pattern), 64<<10, func() {
 			if _, _, err := CompilePattern(pattern, 1<<15); err == nil || !strings.Contains(err.Error(), want) {
@@ -72,7 +72,7 @@ func TestWideClassesOfAnExpressionAreBounded(t *testing.T) {
 		if _, _, err := CompilePattern(strings.Repeat(class, wideMax), 1<<20); err != nil {
 			t.Errorf("%d of %s: %v", wideMax, class, err)
 		}
-		if _, _, err := CompilePattern(strings.Repeat(class, wideMax+1), 1<<20); err == nil || !strings.Contains(err.Error(), "too costly (9 > 8 classes") {
+		if _, _, err := CompilePattern(strings.Repeat(class, wideMax+1), 1<<20); err == nil || !strings.Contains(err.Error(), "too expensive (9 > 8 non-ASCII character classes") {
 			t.Errorf("%d of %s: got %v", wideMax+1, class, err)
 		}
 	}
@@ -110,7 +110,7 @@ func FuzzCompilePattern(f *testing.F) {
 		var err error
 		testutil.CheckMemoryLimit(t, len(pattern), expressionMemory+64*len(pattern), func() { re, cost, err = CompilePattern(pattern, programMax) })
 		if err != nil {
-			if strings.HasPrefix(err.Error(), "too costly") {
+			if strings.HasPrefix(err.Error(), "too expensive") {
 				return
 			}
 			if _, want := regexp.Compile(pattern); want == nil || want.Error() != err.Error() {
@@ -144,7 +144,7 @@ func TestNestedRepetitionsDoNotHideTheCost(t *testing.T) {
 	pattern := strings.Repeat("x{1000}", 20)
 	for depth := range 100 {
 		_, cost, err := CompilePattern(pattern, programMax)
-		if err == nil || !strings.Contains(err.Error(), "too costly") {
+		if err == nil || !strings.Contains(err.Error(), "too expensive") {
 			t.Fatalf("depth %d: got cost %d and error %v", depth, cost, err)
 		}
 		pattern = "(?:" + pattern + "){1}"

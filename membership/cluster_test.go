@@ -564,10 +564,10 @@ func TestInvalidConfigurationIsRejected(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		{Config{ProtocolVersion: 6}, "protocol version 6 is not within"},
+		{Config{ProtocolVersion: 6}, "protocol version 6 is not between"},
 		{Config{Populated: true}, "without a population"},
 		{Config{Populated: true, Shared: NewSharedState()}, "without a population"},
-		{Config{Keys: [][]byte{}}, "0 keys"},
+		{Config{Keys: [][]byte{}}, "key count 0"},
 	} {
 		if err := tt.cfg.Validate(); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("Validate: %v, want it to name %q", err, tt.want)

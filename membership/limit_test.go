@@ -47,7 +47,7 @@ func TestKeyringIsBounded(t *testing.T) {
 		t.Errorf("got %v for as many keys as there may be", err)
 	}
 	cfg.Keys = append(cfg.Keys, key(keyring.KeysMax))
-	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("%d keys are not within", keyring.KeysMax+1)) {
+	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("key count %d is not between", keyring.KeysMax+1)) {
 		t.Errorf("got %v for one key too many", err)
 	}
 }
@@ -55,7 +55,7 @@ func TestKeyringIsBounded(t *testing.T) {
 func TestEmptyKeyringAndUnknownProtocolAreRejected(t *testing.T) {
 	cfg := DefaultLocal()
 	cfg.Keys, cfg.ProtocolVersion = [][]byte{}, ProtocolVersionMax+1
-	for _, want := range []string{"0 keys are not within", "protocol version 6 is not within 2 to 5"} {
+	for _, want := range []string{"key count 0 is not between", "protocol version 6 is not between 2 and 5"} {
 		if err := cfg.Validate(); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

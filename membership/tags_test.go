@@ -82,7 +82,7 @@ func TestNodeNameVectors(t *testing.T) {
 		NodeName      string `json:"node_name"`
 	}
 	testutil.ReadVectors(t, "node_names.json", &vs)
-	want := map[string]string{"accepted": "<nil>", "rejected-characters": "node name has characters", "rejected-length": "node name too long"}
+	want := map[string]string{"accepted": "<nil>", "rejected-characters": "node name contains characters", "rejected-length": "node name too long"}
 	for _, v := range vs {
 		if err := checkNodeName(v.NodeName); !strings.Contains(fmt.Sprint(err), want[v.Decoded]) {
 			t.Errorf("%s: got %v, want %s", v.Name, err, v.Decoded)

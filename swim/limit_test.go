@@ -20,9 +20,9 @@ func TestUpperBoundsOfTheConfiguration(t *testing.T) {
 		"suspicion maximum timeout multiplier": func(c *Config, above int) { c.SuspicionMaxTimeoutMult = multiplierMax + above },
 		"awareness maximum multiplier":         func(c *Config, above int) { c.AwarenessMaxMultiplier = multiplierMax + above },
 		"probe interval":                       func(c *Config, above int) { c.ProbeInterval = probeIntervalMax + time.Duration(above) },
-		"indirect checks are not within 0":     func(c *Config, above int) { c.IndirectChecks = table.ChooseMax + above },
-		"gossip nodes are not within 0 to":     func(c *Config, above int) { c.GossipNodes = table.ChooseMax + above },
-		fmt.Sprint("to ", PacketBytesLimit):    func(c *Config, above int) { c.PacketBytesMax = PacketBytesLimit + above },
+		"indirect check count":                 func(c *Config, above int) { c.IndirectChecks = table.ChooseMax + above },
+		"gossip node count":                    func(c *Config, above int) { c.GossipNodes = table.ChooseMax + above },
+		fmt.Sprint("and ", PacketBytesLimit):   func(c *Config, above int) { c.PacketBytesMax = PacketBytesLimit + above },
 	} {
 		at, beyond := testConfig("a", 1), testConfig("a", 1)
 		set(&at, 0)

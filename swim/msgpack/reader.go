@@ -19,7 +19,7 @@ var (
 	// ErrRange means that an integer is out of range.
 	ErrRange = errors.New("value out of range")
 	// ErrDepth means that containers are nested deeper than DepthMax.
-	ErrDepth = errors.New("nested too deep")
+	ErrDepth = errors.New("nested too deeply")
 	// ErrReserved means that the input contains the unused byte c1.
 	ErrReserved = errors.New("reserved byte c1")
 )

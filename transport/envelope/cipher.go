@@ -36,7 +36,7 @@ func ParseCipher(name string) (Cipher, error) {
 	if c := slices.Index(ciphers[:], name); c >= 0 {
 		return Cipher(c), nil
 	}
-	return 0, fmt.Errorf("unknown cipher %q: it must be %s or %s", name, ciphers[AESGCM], ciphers[XChaCha20])
+	return 0, fmt.Errorf("unknown cipher %q: want %s or %s", name, ciphers[AESGCM], ciphers[XChaCha20])
 }
 
 // String returns the name of c, for ParseCipher.

@@ -31,7 +31,7 @@ var (
 	errKeySize    = errors.New("key size must be 16, 24 or 32 bytes")
 	errKeyMissing = errors.New("requested key is not in the keyring")
 	errKeyPrimary = errors.New("removing the primary key is not allowed")
-	errKeyLater   = errors.New("a concurrent request has set another primary key")
+	errKeyLater   = errors.New("a concurrent request set a different primary key")
 	errKeysFull   = fmt.Errorf("keyring is full (%d keys)", KeysMax)
 	errKeysNone   = errors.New("keyring is empty (encryption cannot be disabled)")
 	errKeysBusy   = errors.New("too many key changes in progress")

@@ -11,7 +11,7 @@ const plainListBytesMax = 16 * 32
 
 // notListed is the message of a member that has rejected a wrapped list query. The command
 // "serf keys" recognises its first two words.
-const notListed = "not asked for its keys, because so many can crash HashiCorp Serf"
+const notListed = "not asked for its keys, because this many keys can crash HashiCorp Serf"
 
 // wrapList returns the query that is sent instead of p, and whether it is another one.
 func (qs *Service) wrapList(p *eventbus.QueryParams) (*eventbus.QueryParams, bool) {

@@ -21,12 +21,12 @@ func TestClusterIsRecognisedByNameAndAddress(t *testing.T) {
 		want       string
 	}{
 		{"expected member", 7, 7, table.Suspect, "<nil>"},
-		{"expected member is dead", 7, 7, table.Dead, "agent of another cluster"},
-		{"expected name elsewhere", 7, 9, table.Alive, "agent of another cluster"},
-		{"other name at the address", 8, 7, table.Alive, "agent of another cluster (m8)"},
+		{"expected member is dead", 7, 7, table.Dead, "agent belongs to another cluster"},
+		{"expected name elsewhere", 7, 9, table.Alive, "agent belongs to another cluster"},
+		{"other name at the address", 8, 7, table.Alive, "agent belongs to another cluster (m8)"},
 		{"known member", 1, 1, table.Suspect, "<nil>"},
-		{"known member is dead", 1, 1, table.Dead, "agent of another cluster"},
-		{"known name elsewhere", 1, 9, table.Alive, "agent of another cluster"},
+		{"known member is dead", 1, 1, table.Dead, "agent belongs to another cluster"},
+		{"known name elsewhere", 1, 9, table.Alive, "agent belongs to another cluster"},
 	} {
 		p, sy := newSyncer(3)
 		s := stateOf(tt.name)
