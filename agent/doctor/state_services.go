@@ -163,7 +163,7 @@ func (r *run) checkInstalls(alive []*agent.Member) {
 	}
 	for _, service := range slices.Sorted(maps.Keys(byService)) {
 		members := byService[service]
-		r.reportFor(Warn, fmt.Sprintf("check whether the script is hung on %s; see the manual: reference/release.md#what-happens-if", inRemedy(members[0])),
+		r.reportFor(Warn, fmt.Sprintf("check whether the script is hung on %s; see the manual: reference/release.md#common-situations", inRemedy(members[0])),
 			fmt.Sprintf("%s: a release has kept %s drained for more than %v", memberNames(members), quote(service), runDrainMax), members...)
 	}
 }

@@ -203,7 +203,7 @@ func keysAfterRestart(current, stored [][]byte, keyringFile string) []doctor.Che
 			return !slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) })
 		}
 	}
-	c := doctor.Check{ID: "key", Result: doctor.Warn, Remedy: "see the manual: reference/doctor.md#keys-that-a-restart-would-change" + restartsHere}
+	c := doctor.Check{ID: "key", Result: doctor.Warn, Remedy: "see the manual: reference/doctor.md#keys-that-would-change-after-a-restart" + restartsHere}
 	switch {
 	case len(current) == 0 && len(stored) == 0:
 		return nil

@@ -37,7 +37,7 @@ func releaseChecks(statuses []wire.ReleaseStatus) (checks []doctor.Check) {
 			checks = append(checks, doctor.Check{ID: "release", Result: result, Text: s.Service + ": " + text, Remedy: remedy})
 		}
 		if s.FileError != "" {
-			add(doctor.Warn, journal.QuoteUnprintable(s.FileError), "see the manual: reference/release.md#the-file")
+			add(doctor.Warn, journal.QuoteUnprintable(s.FileError), "see the manual: reference/release.md#the-release-file")
 		}
 		if s.RecordError != "" {
 			add(doctor.Warn, "this server cannot catch up or revert: "+journal.QuoteUnprintable(s.RecordError),
@@ -58,7 +58,7 @@ func versionTagChecks(statuses []wire.ReleaseStatus, tags map[string]string) (ch
 			checks = append(checks, doctor.Check{
 				ID: "release", Result: doctor.Warn,
 				Text:   fmt.Sprintf("%s: the tag %s=%s hides the installed version %s", s.Service, key, journal.QuoteUnprintable(value), s.Version),
-				Remedy: "see the manual: reference/release.md#seeing-the-versions",
+				Remedy: "see the manual: reference/release.md#listing-versions",
 			})
 		}
 	}
@@ -68,7 +68,7 @@ func versionTagChecks(statuses []wire.ReleaseStatus, tags map[string]string) (ch
 // judgeVersion returns the finding about the installed version. The finding "handlers" reports an
 // install that takes too long.
 func judgeVersion(s wire.ReleaseStatus) (result doctor.Result, text, remedy string) {
-	const seeManual = "see the manual: reference/release.md#what-happens-if"
+	const seeManual = "see the manual: reference/release.md#common-situations"
 	wanted, why := cmp.Or(s.Wanted, "the wanted version"), ""
 	if s.Error != "" && s.Error != s.RecordError {
 		why = ": " + journal.QuoteUnprintable(s.Error)

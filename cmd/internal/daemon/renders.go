@@ -185,7 +185,7 @@ func (f *renderedFiles) forgetGone(log *journal.Journal) {
 	})
 }
 
-const seeStaleLists = "see the manual: troubleshooting.md#a-list-of-servers-no-longer-changes"
+const seeStaleLists = "see the manual: troubleshooting.md#a-server-list-stops-updating"
 
 // findings returns the worst finding for each file.
 func (f *renderedFiles) findings() map[string]doctor.Check {

@@ -43,13 +43,13 @@ const (
 var (
 	inTransport    = section{protocolPage, "Transport"}
 	inPackets      = section{protocolPage, "Packets"}
-	inCompounds    = section{protocolPage, "Compounds"}
+	inCompounds    = section{protocolPage, "Compound messages"}
 	inCompression  = section{protocolPage, "Compression"}
 	inChecksums    = section{protocolPage, "Checksums"}
 	inEncryption   = section{protocolPage, "Encryption"}
 	inLabels       = section{protocolPage, "Labels"}
 	inStreams      = section{protocolPage, "Streams"}
-	inStreamLimits = section{protocolPage, "Limits of streams"}
+	inStreamLimits = section{protocolPage, "Stream limits"}
 	inMessages     = section{protocolPage, "Messages"}
 	inEncoding     = section{protocolPage, "Encoding"}
 	inPings        = section{protocolPage, "Pings"}
@@ -60,7 +60,7 @@ var (
 	inSuspicion    = section{protocolPage, "Suspicion"}
 	inChecks       = section{protocolPage, "Checks"}
 	inGossip       = section{protocolPage, "Gossip"}
-	inAges         = section{protocolPage, "Ages of events"}
+	inAges         = section{protocolPage, "Event ages"}
 	inDigests      = section{protocolPage, "Digests"}
 	inHashes       = section{protocolPage, "Hashes"}
 	inComparison   = section{protocolPage, "Comparison"}
@@ -86,7 +86,7 @@ var (
 	inRPCExample    = section{rpcPage, "Example"}
 	inFraming       = section{rpcPage, "Framing"}
 	inLogin         = section{rpcPage, "Handshake and login"}
-	inRPCErrors     = section{rpcPage, "Errors of all commands"}
+	inRPCErrors     = section{rpcPage, "Common errors"}
 	inRPCMembers    = section{rpcPage, "Members"}
 	inRPCCluster    = section{rpcPage, "Changing the cluster"}
 	inRPCEvents     = section{rpcPage, "Events and queries"}
@@ -110,16 +110,16 @@ var (
 	inConnectionFlags = section{commandsPage, "Connection flags"}
 
 	inCommandLine   = section{conformancePage, "Command line"}
-	inCommandErrors = section{conformancePage, "Errors of commands"}
+	inCommandErrors = section{conformancePage, "Command errors"}
 	inConfiguration = section{conformancePage, "Merging the configuration"}
-	inStartErrors   = section{conformancePage, "Errors at the start"}
+	inStartErrors   = section{conformancePage, "Startup errors"}
 	inBanner        = section{conformancePage, "Banner"}
 	inLog           = section{conformancePage, "Log"}
-	inStartJoins    = section{conformancePage, "Joins at the start"}
+	inStartJoins    = section{conformancePage, "Joining at startup"}
 	inSignals       = section{conformancePage, "Signals and exit statuses"}
-	inFiles         = section{conformancePage, "Tags file and keyring file"}
+	inFiles         = section{conformancePage, "Tags and keyring files"}
 	inSnapshots     = section{conformancePage, "Snapshot"}
-	inHandlers      = section{conformancePage, "Details of handlers"}
+	inHandlers      = section{conformancePage, "Handler details"}
 
 	inHandlerPage = section{handlersPage, "Handler reference"}
 	inVariables   = section{handlersPage, "Variables"}
@@ -127,7 +127,7 @@ var (
 
 	inEventHandlers = section{eventsPage, "Event handlers"}
 	inTogether      = section{handlersPage, "Can two scripts run together?"}
-	inCoalescing    = section{eventsPage, "When each event matters"}
+	inCoalescing    = section{eventsPage, "When every event matters"}
 
 	inReload        = section{"docs/install.md", "Check and reload"}
 	inStatsd        = section{"docs/monitoring.md", "statsd and statsite"}

@@ -17,7 +17,7 @@ const (
 	// web3Requests counts the requests of visitors on web3. Checks have another path.
 	web3Requests = "grep -c 'GET /?' /var/log/nginx/access.log || true"
 
-	lockOutHeading = "## If a host is broken into"
+	lockOutHeading = "## If a host is compromised"
 )
 
 // balanceByHand lets nginx on lb1 balance three web servers. Only web3 responds with v2.
@@ -97,7 +97,7 @@ func recoverFromBreakIn(s *site) {
 	isLockedOut(key, s.rotateAsPrinted("lb1"))
 }
 
-// lockOutAsPrinted takes the steps of "If a host is broken into", and returns the new key.
+// lockOutAsPrinted takes the steps of "If a host is compromised", and returns the new key.
 func (s *site) lockOutAsPrinted() (key string) {
 	createKey, start, listMembers, listKeys := s.lockOutCommands()
 
@@ -159,7 +159,7 @@ func TestGuideLocksAHostOutOfAMixedCluster(t *testing.T) {
 	s.awaitAlive("lb1", all)
 
 	s.wants(s.lockOutSection(), "reference/differences.md#mixed-clusters")
-	_, cautions, _ := strings.Cut(read(t, "docs/reference/differences.md"), "#if-a-host-is-broken-into)")
+	_, cautions, _ := strings.Cut(read(t, "docs/reference/differences.md"), "#if-a-host-is-compromised)")
 	cautions, _, _ = strings.Cut(cautions, "\n\n")
 	s.wants(cautions, "keep `encrypt_key`", "do not write `keys.json`", "`snapshot_path`", `["NEW_KEY"]`)
 	s.on("lb1", "rm /etc/serf/secret.json")
