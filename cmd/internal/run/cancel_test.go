@@ -112,7 +112,7 @@ func TestCancelThatDoesNotWorkIsReported(t *testing.T) {
 	const warning = "; not cancelled, so expect the script to start after the drain"
 	for want, onCancel := range map[string]func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply{
 		"unknown: the command was interrupted" + warning: func(*wire.Request, func(*wire.Request) *wire.Reply) *wire.Reply { return nil },
-		"unknown: the command has not cancelled the run" + warning: func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
+		"unknown: the command did not authorize cancelling this run" + warning: func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
 			q.Proof[0]++
 			return pass(q)
 		},

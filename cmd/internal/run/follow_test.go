@@ -96,7 +96,7 @@ func TestStopNeedsTheSignatureOfAStart(t *testing.T) {
 		w.Stop("deploy", "n1").OnStart(func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
 			q.Run.Stop = false
 			return pass(q)
-		}).Want("n1 denied: the command has not released this member")
+		}).Want("n1 denied: the command did not authorize a start on this member")
 		w.Stop("deploy", "n1").Want("n1 ok: stopped 1 script")
 	})
 }

@@ -259,7 +259,7 @@ func (h *history) check(c *rollout) (status int) {
 			h.T.Errorf("%s is ok on %s, which has not come back", name, r.Member)
 		}
 		if r.Outcome == wire.OK && h.hasFailedAlone(i, name, c.HealthyFor) {
-			h.T.Errorf("%s is ok on %s, although its check has failed", name, r.Member)
+			h.T.Errorf("%s is ok on %s, although its check failed", name, r.Member)
 		}
 	}
 	reached := len(slices.DeleteFunc(slices.Clone(h.Starts), func(s string) bool { return !strings.HasSuffix(s, " "+name) }))

@@ -60,7 +60,7 @@ func TestUnsignedDrainNeedsTheRightOfTheClient(t *testing.T) {
 		c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
 			return c.Forward(runlink.WithDrainRight(ctx, false), member, body)
 		}
-		c.Want("n1 denied: -drain needs a signed handler, or the role operator")
+		c.Want("n1 denied: -drain requires a signed handler or the operator role")
 	})
 }
 

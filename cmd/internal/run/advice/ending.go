@@ -23,7 +23,7 @@ func (r Release) sharedCause() Line {
 	if !r.hasSiteGoneDown() || r.Summary.Cause.Superseded || r.Summary.IsRollback {
 		return Line{}
 	}
-	return linef("No server is known to serve any more, so first look for a shared cause, such as a database.")
+	return linef("No server is known to be serving any more. First look for a shared cause, such as a database.")
 }
 
 // slowStart is for a version whose check has never passed. If the revert is as slow, a site with
@@ -38,18 +38,18 @@ func (r Release) slowStart() Line {
 		return Line{}
 	}
 	if len(r.Crashed) > 0 {
-		return linef("%s has crashed on %s. Look for the cause in the application's log there.", r.Version, listNames(r.Crashed))
+		return linef("%s crashed on %s. Check the application's log there for the cause.", r.Version, listNames(r.Crashed))
 	}
 	// For a check, a crash looks like a slow start: both reject its connections.
-	return linef("%s has not passed its check on %s within -wait-healthy=%v. Read the application's log there. "+
-		"Only if the application was still starting, raise that flag, and repeat.",
+	return linef("%s did not pass its check on %s within -wait-healthy=%v. Read the application's log there. "+
+		"If the application was still starting, raise -wait-healthy and retry.",
 		r.Version, listNames(late), r.WaitHealthy)
 }
 
 // describeServing groups the servers by their versions and states.
 func describeServing(servers []wire.ReleaseStatus) Line {
 	if len(servers) == 0 {
-		return linef("Serving now: not known, because the agent does not reply")
+		return linef("Serving now: unknown, because the agent is not responding")
 	}
 	serving, others := make(map[string][]string), make(map[string][]string)
 	for _, s := range servers {
@@ -70,7 +70,7 @@ func describeServing(servers []wire.ReleaseStatus) Line {
 	}
 	var parts []string
 	if len(serving) == 0 {
-		parts = append(parts, "no server reports that it serves")
+		parts = append(parts, "no server reports that it is serving")
 	}
 	for _, groups := range []map[string][]string{serving, others} {
 		for _, label := range slices.Sorted(maps.Keys(groups)) {
@@ -108,27 +108,27 @@ func (r Release) fateOfRelease() []Line {
 	case len(outlook) == 0 || len(r.failedOn(r.Version)) > 0:
 		return outlook
 	case r.Summary.Cause.Interrupted:
-		return append(outlook, linef("To keep %s, repeat: %s", r.Version, keep))
+		return append(outlook, linef("To keep %s, rerun: %s", r.Version, keep))
 	}
-	return append(outlook, linef("To keep %s, unless it is broken, repeat: %s", r.Version, keep))
+	return append(outlook, linef("If %s is not broken and you want to keep it, rerun: %s", r.Version, keep))
 }
 
 // fateOfRollback is fate for a rollback that is not committed.
 func (r Release) fateOfRollback() []Line {
-	const isOver = "The rollback is not committed, and nothing continues it. "
+	const isOver = "The rollback is not committed and will not continue automatically. "
 	restart := lines(r.restart())
 	switch failed := r.failedOn(r.Version); {
 	case r.Summary.Cause.Interrupted:
-		return slices.Concat(lines(linef(isOver+"To finish it, repeat: %s", r.repeat(ResumeRollback)), r.abandon()), restart)
+		return slices.Concat(lines(linef(isOver+"To finish it, rerun: %s", r.repeat(ResumeRollback)), r.abandon()), restart)
 	case len(failed) > 0:
-		failure := linef("The rollback is not committed: %s has failed on %s. "+
-			"If the cause is not a shared one, such as a database, release a version that works.", r.Version, listNames(failed))
+		failure := linef("The rollback is not committed: %s failed on %s. "+
+			"Unless there is a shared cause, such as a database, release a version that works.", r.Version, listNames(failed))
 		if len(restart) == 0 {
 			return lines(failure)
 		}
-		return lines(failure, restart[0], linef("If %s itself is bad, repeat the rollback then instead: %s", r.wanted(), r.afterEmergency().repeat(RetryRollback)))
+		return lines(failure, restart[0], linef("If %s itself is bad, retry the rollback at that point instead: %s", r.wanted(), r.afterEmergency().repeat(RetryRollback)))
 	case len(r.Summary.Installed) > 0:
-		return append(lines(linef(isOver+"Unless %s is the cause, repeat: %s", r.Version, r.repeat(RepeatRollback))), restart...)
+		return append(lines(linef(isOver+"Unless %s is the cause, rerun: %s", r.Version, r.repeat(RepeatRollback))), restart...)
 	}
 	return nil
 }
@@ -148,29 +148,29 @@ func (r Release) restart() Line {
 	if len(down) == 0 || r.wanted() == "" {
 		return Line{}
 	}
-	return linef("After a shared cause, such as a database, %s may stay down for minutes. When it is over, start the wanted version again: %s",
+	return linef("After a shared outage, such as a database failure, %s may stay down for minutes. Once the outage is over, restart the wanted version: %s",
 		listNames(down), r.afterEmergency().release(RestartWanted, r.wanted()))
 }
 
 // fateOfCommit is fate for a rollback that is committed.
 func (r Release) fateOfCommit() []Line {
-	const isWanted = "%s is the wanted version now. "
+	const isWanted = "%s is now the wanted version. "
 	if len(r.servers(isServing)) == 0 {
 		return lines(
-			linef(isWanted+"No server is known to serve, so look for a shared cause, such as a database.", r.Version),
-			linef("When that is over, and unless %s is the cause, repeat: %s", r.Version, r.afterEmergency().repeat(FinishAfterOutage)),
+			linef(isWanted+"No server is known to be serving, so look for a shared cause, such as a database.", r.Version),
+			linef("Once that is fixed, and unless %s is the cause, rerun: %s", r.Version, r.afterEmergency().repeat(FinishAfterOutage)),
 		)
 	}
 	if down := listNames(r.servers(isDownAfterInstall)); down != "" {
 		// A drain frees the turn. If the version is the cause, it then takes the next server down.
 		return lines(
-			linef(isWanted+"%s is down after its install, and the other servers may wait for that.", r.Version, down),
-			linef("Only if the fault is on %s and not in %s, repair or drain %[1]s, and repeat: %[3]s", down, r.Version, r.repeat(FinishAfterRepair)),
+			linef(isWanted+"%s is down after its install, and the other servers may be waiting for it.", r.Version, down),
+			linef("If the problem is with %s rather than with %s, fix or drain %[1]s and rerun: %[3]s", down, r.Version, r.repeat(FinishAfterRepair)),
 		)
 	}
 	return lines(
-		linef(isWanted+"Servers that lack it install it one at a time, but wait two minutes after it has been down.", r.Version),
-		linef("To finish now, unless %s is the cause, repeat: %s", r.Version, r.repeat(FinishCatchUps)),
+		linef(isWanted+"The remaining servers will install it one at a time, but they wait two minutes whenever it has been down.", r.Version),
+		linef("To finish now, unless %s is the cause, rerun: %s", r.Version, r.repeat(FinishCatchUps)),
 	)
 }
 
@@ -181,18 +181,18 @@ func (r Release) outlook() Line {
 	case o.Outlook[r.Version] != "":
 		return linef("%s", o.Outlook[r.Version])
 	case wanted == "" && r.Summary.IsLeased:
-		return linef("Within about a minute, servers with %s begin to return to the wanted version, unless all have it.", r.Version)
+		return linef("Within about a minute, servers running %s will start reverting to the wanted version, unless every server is running it.", r.Version)
 	case wanted == "":
 		return Line{}
 	}
 	// The servers are silent or still installing.
 	switch obstacle := r.obstacle(); {
 	case r.hasWantedDied():
-		return linef("The wanted version %s has been down, so servers that work keep %s.", wanted, r.Version)
+		return linef("The wanted version %s has been down, so working servers will keep %s.", wanted, r.Version)
 	case obstacle != "":
 		return linef("%s", obstacle)
 	case r.Summary.IsLeased && o.Rollback == "" && len(r.failedOn(wanted)) == 0:
-		return linef("Within about a minute, servers with %s begin to return to the wanted version %s, unless all have it.", r.Version, wanted)
+		return linef("Within about a minute, servers running %s will start reverting to the wanted version %s, unless every server is running it.", r.Version, wanted)
 	}
 	return Line{}
 }
@@ -206,12 +206,12 @@ func (r Release) obstacle() string {
 			return (s.Version == r.Version || s.Version == release.Unfinished) && applies(s)
 		})
 		if len(names) > 0 {
-			parts = append(parts, listNames(names)+" cannot return to "+r.wanted()+" "+why+".")
+			parts = append(parts, listNames(names)+" cannot revert to "+r.wanted()+" "+why+".")
 		}
 	}
 	add("until you release it again with an SSH key that is allowed there", func(s wire.ReleaseStatus) bool { return s.RecordError != "" })
 	add("while release_file cannot be written there", func(s wire.ReleaseStatus) bool { return s.FileError != "" })
-	add("during the maintenance", func(s wire.ReleaseStatus) bool { return s.State == stateMaintenance })
+	add("during maintenance", func(s wire.ReleaseStatus) bool { return s.State == stateMaintenance })
 	return strings.Join(parts, " ")
 }
 
@@ -232,7 +232,7 @@ func (r Release) wayBack() Line {
 		text := "To roll back to the version before " + wanted
 		if r.hasSiteGoneDown() {
 			// The wanted version served until the database went away, and may be good.
-			text = "Only if there is no shared cause, roll back to the version before " + wanted
+			text = "If you have ruled out a shared cause, roll back to the version before " + wanted
 		}
 		return r.afterEmergency().offer(text, RollBackPastWanted, fallback)
 	case len(s.Installed) > 0 && r.Version != wanted && !r.hasWantedDied():
@@ -249,11 +249,11 @@ func (r Release) wayBackFromCommit() Line {
 	earlier, mark := r.earlier(), Mark(r.Overview.History, 1)
 	switch outage := r.describeOutage(earlier); {
 	case earlier == "":
-		return linef("The servers remember no earlier version to roll back to.")
+		return linef("There is no earlier version to roll back to.")
 	case r.wereAllDown() || (outage != "" && !r.Summary.IsRollback && mark == ""):
-		text := outage + ". To return to it all the same"
+		text := outage + ". To return to it anyway"
 		if r.wereAllDown() {
-			text = "All servers were down before this release. To return to " + earlier + " all the same"
+			text = "All servers were down before this release. To return to " + earlier + " anyway"
 		}
 		return later.offer(text, ReturnAfterOutage, earlier)
 	case r.Summary.IsRollback || (mark == "" && wasReplacedByOlder(r.Overview.History, 1)):
@@ -262,10 +262,10 @@ func (r Release) wayBackFromCommit() Line {
 		if r.Summary.IsRollback {
 			kind = "rollback"
 		}
-		return later.offer("This "+kind+" has replaced "+earlier+". To return to that", UndoRollback, earlier)
+		return later.offer("This "+kind+" replaced "+earlier+". To return to that version", UndoRollback, earlier)
 	case mark != "":
 		// The command has repeated a rollback that was finished.
-		return later.offer(earlier+" was "+mark+". To return to it all the same", ReturnAfterRepeat, earlier)
+		return later.offer(earlier+" was "+mark+". To return to it anyway", ReturnAfterRepeat, earlier)
 	default:
 		return r.offer(r.describeRollBack(), RollBack, earlier)
 	}
@@ -279,7 +279,7 @@ func (r Release) describeRollBack() string {
 	if versionAt(r.Overview.History, 2) != r.Version || beforeFirstTry == earlier || beforeFirstTry == "" {
 		return "To roll back"
 	}
-	return r.Version + " has now replaced " + earlier + ", and the time before it replaced " + beforeFirstTry + ". To return to " + earlier
+	return r.Version + " just replaced " + earlier + "; last time, it replaced " + beforeFirstTry + ". To return to " + earlier
 }
 
 // offer returns text with the command that releases version, unless that version has just failed.
@@ -288,8 +288,8 @@ func (r Release) offer(text string, purpose Purpose, version string, canaries ..
 	case len(names) == 0:
 		return linef("%s: %s", text, r.release(purpose, version, canaries...))
 	case r.hasSiteGoneDown():
-		return linef("%s has failed to install on %s. Only if there is no shared cause, release a version that works.", version, listNames(names))
+		return linef("%s failed to install on %s. If you have ruled out a shared cause, release a version that works.", version, listNames(names))
 	default:
-		return linef("%s has failed to install on %s. To go back, release a version that works.", version, listNames(names))
+		return linef("%s failed to install on %s. To go back, release a version that works.", version, listNames(names))
 	}
 }

@@ -31,8 +31,8 @@ func TestEndingGroupsTheServers(t *testing.T) {
 		{Member: "d", Version: "v2", State: "down"}, {Member: "e", State: "unreachable"}, {Member: "f", State: "left"},
 	}).String(), `Serving now: v1 on b\n; v2 on a, c; down: d; no reply from e`)
 	testutil.Want(t, "silent", describeServing([]wire.ReleaseStatus{{Member: "a", State: "unreachable"}}).String(),
-		"Serving now: no server reports that it serves; no reply from a")
-	testutil.Want(t, "no agent", describeServing(nil).String(), "Serving now: not known, because the agent does not reply")
+		"Serving now: no server reports that it is serving; no reply from a")
+	testutil.Want(t, "no agent", describeServing(nil).String(), "Serving now: unknown, because the agent is not responding")
 }
 
 func TestEndingNeverLeadsToADeadVersion(t *testing.T) {
@@ -48,15 +48,15 @@ func TestEndingNeverLeadsToADeadVersion(t *testing.T) {
 		want     []string // the end of each line
 	}{
 		"committed":          {"v2", summary{Committed: true}, "serving", "", []string{"To roll back: " + command + "v1"}},
-		"committed rollback": {"v2", summary{Committed: true, IsRollback: true}, "serving", "", []string{"replaced v1. To return to that: " + command + "v1"}},
+		"committed rollback": {"v2", summary{Committed: true, IsRollback: true}, "serving", "", []string{"replaced v1. To return to that version: " + command + "v1"}},
 		"undone":             {"v3", summary{ExitStatus: 2, IsLeased: true}, "serving", "", []string{"The wanted version is still v2."}},
-		"cancelled":          {"v3", leased, "serving", "", []string{"wanted version v2, unless all have it.", "To keep v3, unless it is broken, repeat: " + command + "v3", "To roll back now: " + command + "v2"}},
+		"cancelled":          {"v3", leased, "serving", "", []string{"wanted version v2, unless every server is running it.", "If v3 is not broken and you want to keep it, rerun: " + command + "v3", "To roll back now: " + command + "v2"}},
 		"without a lease":    {"v3", summary{ExitStatus: 2, Installed: changed}, "serving", "", []string{"To roll back now: " + command + "v2"}},
 		"canary":             {"-node=a v3", summary{Installed: changed}, "serving", "", []string{command + "-node=a v2"}},
 		"end of a canary":    {"-node=a v2", summary{Installed: changed}, "serving", "", []string{"The wanted version is still v2."}},
-		"cancelled fix":      {"v3", leased, "down", "", []string{"keep v3.", "repeat: " + command + "v3", "before v2: " + command + "v1"}},
-		"cancelled rollback": {"v1", summary{ExitStatus: 2, IsRollback: true, Cause: interrupted}, "serving", "v1", []string{"To finish it, repeat: " + command + "v1", "To abandon it: " + command + "v2"}},
-		"failed rollback":    {"v1", summary{ExitStatus: 2, IsRollback: true, Installed: changed}, "down", "v1", []string{"Unless v1 is the cause, repeat: " + command + "v1"}},
+		"cancelled fix":      {"v3", leased, "down", "", []string{"keep v3.", "rerun: " + command + "v3", "before v2: " + command + "v1"}},
+		"cancelled rollback": {"v1", summary{ExitStatus: 2, IsRollback: true, Cause: interrupted}, "serving", "v1", []string{"To finish it, rerun: " + command + "v1", "To abandon it: " + command + "v2"}},
+		"failed rollback":    {"v1", summary{ExitStatus: 2, IsRollback: true, Installed: changed}, "down", "v1", []string{"Unless v1 is the cause, rerun: " + command + "v1"}},
 		"after a rollback":   {"v3", summary{ExitStatus: 2, Installed: changed}, "serving", "v1", []string{"To finish it: " + command + "v1"}},
 		"overtaken":          {"v3", summary{ExitStatus: 2, Installed: changed, IsLeased: true, Cause: wire.Cause{Superseded: true}}, "serving", "", nil},
 	} {
@@ -78,7 +78,7 @@ func TestEndingNeverLeadsToADeadVersion(t *testing.T) {
 func TestEndingOfAFixWarnsOfTheVersionBefore(t *testing.T) {
 	r := Release{Service: "http", Summary: releasecmd.Summary{Committed: true}, WasUp: map[string]bool{"a": false, "b": false}}
 	r.Overview.History = []releasecmd.WantedVersion{{Version: "v2"}, {Version: "v1"}}
-	if got := r.wayBack().String(); !strings.HasPrefix(got, "All servers were down before this release. To return to v1 all the same: ") {
+	if got := r.wayBack().String(); !strings.HasPrefix(got, "All servers were down before this release. To return to v1 anyway: ") {
 		t.Error(got)
 	}
 }
@@ -86,7 +86,7 @@ func TestEndingOfAFixWarnsOfTheVersionBefore(t *testing.T) {
 func TestEndingOfAFixAfterItsCanaryWarnsToo(t *testing.T) {
 	const hurried = "To roll back: serf release -batch=100% -min-up=0 -service=http v2"
 	caution := func(servers string) string {
-		return "v2 was down on " + servers + " before this release. To return to it all the same: serf release -service=http v2"
+		return "v2 was down on " + servers + " before this release. To return to it anyway: serf release -service=http v2"
 	}
 	for before, want := range map[string]string{
 		"v3 v2-down":            caution("web2"),
@@ -118,7 +118,7 @@ func hurriedRelease(version, before string) Release {
 }
 
 func TestEndingOfACanaryWarnsOfAWantedVersionThatWasDown(t *testing.T) {
-	const caution = " before this release. Only if it works, return to it: serf release"
+	const caution = " before this release. Return to it only if you know it works: serf release"
 	for before, want := range map[string]string{
 		"v2-down v2-down v2-down v2": "v2 was down on web1" + caution,
 		"v2-down v2 v2 v2":           "v2 was down on web1" + caution,
@@ -140,8 +140,8 @@ func TestRepeatKeepsItsFlagsWhileAServerServes(t *testing.T) {
 	r.Overview.Servers = []wire.ReleaseStatus{{Version: "v2", State: "serving"}, {State: "down"}, {State: "down"}}
 	r.Overview.History = historyOf("v2", "v1")
 	testutil.WantList(t, "the ending", adviceOf(r),
-		"The rollback is not committed, and nothing continues it. To finish it, repeat: serf release -batch=100% -min-up=0 -service=http v1",
-		"v2 was down on web2, web3 before this release. Only if it works, return to it: serf release -service=http v2")
+		"The rollback is not committed and will not continue automatically. To finish it, rerun: serf release -batch=100% -min-up=0 -service=http v1",
+		"v2 was down on web2, web3 before this release. Return to it only if you know it works: serf release -service=http v2")
 
 	r = hurriedRelease("v1", "v1-down v2")
 	testutil.Want(t, "after a canary on a broken host", r.repeat(ResumeRollback).String(), "serf release -batch=100% -min-up=0 -service=http v1")
@@ -151,7 +151,7 @@ func TestEndingNamesTheWayOut(t *testing.T) {
 	type server = wire.ReleaseStatus
 	committed := releasecmd.Summary{ExitStatus: 2, Committed: true, IsRollback: true}
 	cancelled := releasecmd.Summary{ExitStatus: 2, Installed: []string{"a"}, IsLeased: true, Cause: wire.Cause{Interrupted: true}}
-	const wayBack = "This rollback has replaced v1. To return to that: serf release -service=http v1"
+	const wayBack = "This rollback replaced v1. To return to that version: serf release -service=http v1"
 	for name, c := range map[string]struct {
 		version string // v2 is wanted, and v1 was before
 		summary releasecmd.Summary
@@ -160,25 +160,25 @@ func TestEndingNamesTheWayOut(t *testing.T) {
 		a       string // its state; serving by default
 	}{
 		"rollback is cancelled": {"v2", committed, server{Version: "v1", State: "serving"}, []string{
-			"v2 is the wanted version now. Servers that lack it install it one at a time, but wait two minutes after it has been down.",
-			"To finish now, unless v2 is the cause, repeat: serf release -service=http v2", wayBack,
+			"v2 is now the wanted version. The remaining servers will install it one at a time, but they wait two minutes whenever it has been down.",
+			"To finish now, unless v2 is the cause, rerun: serf release -service=http v2", wayBack,
 		}, ""},
 		"rollback leaves a server down": {"v2", committed, server{Version: "unfinished", State: "down"}, []string{
-			"v2 is the wanted version now. b is down after its install, and the other servers may wait for that.",
-			"Only if the fault is on b and not in v2, repair or drain b, and repeat: serf release -service=http v2", wayBack,
+			"v2 is now the wanted version. b is down after its install, and the other servers may be waiting for it.",
+			"If the problem is with b rather than with v2, fix or drain b and rerun: serf release -service=http v2", wayBack,
 		}, ""},
 		"database is away": {"v2", committed, server{Version: "unfinished", State: "down"}, []string{
-			"v2 is the wanted version now. No server is known to serve, so look for a shared cause, such as a database.",
-			"When that is over, and unless v2 is the cause, repeat: serf release -service=http v2", wayBack,
+			"v2 is now the wanted version. No server is known to be serving, so look for a shared cause, such as a database.",
+			"Once that is fixed, and unless v2 is the cause, rerun: serf release -service=http v2", wayBack,
 		}, "down"},
 		"rollback has worked nowhere": {"v1", releasecmd.Summary{ExitStatus: 2, IsRollback: true, Installed: []string{"b"}}, server{FailedVersion: "v1"}, []string{
-			"The rollback is not committed: v1 has failed on b. If the cause is not a shared one, such as a database, release a version that works.",
+			"The rollback is not committed: v1 failed on b. Unless there is a shared cause, such as a database, release a version that works.",
 		}, ""},
 		"release is cancelled": {"v3", cancelled, server{Version: "v2", State: "serving"}, []string{
-			"outlook", "To keep v3, repeat: serf release -service=http v3", "To roll back now: serf release -service=http v2",
+			"outlook", "To keep v3, rerun: serf release -service=http v3", "To roll back now: serf release -service=http v2",
 		}, ""},
 		"revert has failed": {"v3", cancelled, server{Version: "unfinished", State: "down", FailedVersion: "v2"}, []string{
-			"outlook", "To keep v3, repeat: serf release -service=http v3", "v2 has failed to install on b. To go back, release a version that works.",
+			"outlook", "To keep v3, rerun: serf release -service=http v3", "v2 failed to install on b. To go back, release a version that works.",
 		}, ""},
 	} {
 		c.b.Member = "b"
@@ -197,7 +197,7 @@ func TestNothingAdvisesAVersionThatHasFailedBeforeItsRevert(t *testing.T) {
 		Servers: []wire.ReleaseStatus{{Member: "b", Version: "unfinished", State: "down"}},
 		History: []releasecmd.WantedVersion{{Version: "v2"}}, Outlook: map[string]string{"v3": "outlook"},
 	}
-	testutil.WantList(t, "the ending", adviceOf(r), "outlook", "v2 has failed to install on b. To go back, release a version that works.")
+	testutil.WantList(t, "the ending", adviceOf(r), "outlook", "v2 failed to install on b. To go back, release a version that works.")
 	testutil.WantList(t, "the list", texts(Uncommitted(r.Overview)), "outlook")
 }
 
@@ -242,7 +242,7 @@ func TestRollbackThatStopsServersSaysHowToStartThem(t *testing.T) {
 		r.Summary = releasecmd.Summary{ExitStatus: 2, IsRollback: true, Servers: 2, Installed: []string{"a"}, Cause: c.summary}
 		r.Overview = releasecmd.Overview{Servers: []wire.ReleaseStatus{{Member: "a", Version: "unfinished", State: "down"}}, History: historyOf("v2", "v1")}
 		got := strings.Join(adviceOf(r), "\n") + "\n"
-		if !strings.Contains(got, "start the wanted version again: serf release -service=http v2\n") || !strings.Contains(got, "-service=http v1\n") {
+		if !strings.Contains(got, "restart the wanted version: serf release -service=http v2\n") || !strings.Contains(got, "-service=http v1\n") {
 			t.Errorf("%s: got %s", name, got)
 		}
 	}
@@ -289,7 +289,7 @@ func TestNoCommandForAfterAnOutageIsHurried(t *testing.T) {
 // One server has an earlier fix, and no server has the wanted version any more.
 func TestReturnToAVersionThatNoServerServesHasACaution(t *testing.T) {
 	for wasUp, want := range map[bool]string{
-		true: "To roll back now", false: "No server is known to serve the wanted version v2. Only if it works, return to it",
+		true: "To roll back now", false: "No server is known to be serving the wanted version v2. Return to it only if you know it works",
 	} {
 		r := Release{Service: "http", Version: "v4", WasUp: map[string]bool{"a": true, "b": wasUp}}
 		r.Summary = releasecmd.Summary{ExitStatus: 2, Installed: []string{"b"}}
@@ -315,7 +315,7 @@ func TestFallbackIsNoVersionThatAnOlderOneHasReplaced(t *testing.T) {
 
 func TestSecondTryNamesBothVersionsBeforeIt(t *testing.T) {
 	for before, want := range map[string]string{
-		"v1": "To roll back: ", "v2": "v5 has now replaced v1, and the time before it replaced v2. To return to v1: ",
+		"v1": "To roll back: ", "v2": "v5 just replaced v1; last time, it replaced v2. To return to v1: ",
 	} {
 		r := Release{Service: "http", Version: "v5", Summary: releasecmd.Summary{Committed: true}}
 		r.Overview.History = historyOf("v5", "v1", "v5", before, "v1")
@@ -326,21 +326,21 @@ func TestSecondTryNamesBothVersionsBeforeIt(t *testing.T) {
 func TestReturnToANewerVersionIsNotCalledARollback(t *testing.T) {
 	r := Release{Service: "http", Version: "v4", Batch: 3, Flags: []Flag{{"batch", "100%"}}, Summary: releasecmd.Summary{Committed: true, Servers: 3}}
 	r.Overview.History = historyOf("v4", "v5", "v3", "v4", "v2", "v3", "v2", "v1")
-	testutil.Want(t, "the way back", r.wayBack().String(), "This release has replaced v5. To return to that: serf release -service=http v5")
+	testutil.Want(t, "the way back", r.wayBack().String(), "This release replaced v5. To return to that version: serf release -service=http v5")
 }
 
 func TestFailedFixInAnOutageSaysHowToStartAgain(t *testing.T) {
 	r := Release{Service: "http", Version: "v5", WasUp: map[string]bool{"a": false}, Summary: releasecmd.Summary{ExitStatus: 2, Installed: []string{"a"}}}
 	r.Overview = releasecmd.Overview{Servers: []wire.ReleaseStatus{{Member: "a", Version: "unfinished", State: "down"}}, History: historyOf("v2")}
-	if got := strings.Join(adviceOf(r), "\n"); !strings.Contains(got, "start the wanted version again: serf release -service=http v2\n") {
+	if got := strings.Join(adviceOf(r), "\n"); !strings.Contains(got, "restart the wanted version: serf release -service=http v2\n") {
 		t.Error(got)
 	}
 }
 
 func TestSiteThatGoesDownIsNotBlamedOnTheWantedVersion(t *testing.T) {
 	const (
-		shared  = "No server is known to serve any more, so first look for a shared cause, such as a database."
-		restart = "After a shared cause, such as a database, b may stay down for minutes. When it is over, start the wanted version again: serf release -service=http v2"
+		shared  = "No server is known to be serving any more. First look for a shared cause, such as a database."
+		restart = "After a shared outage, such as a database failure, b may stay down for minutes. Once the outage is over, restart the wanted version: serf release -service=http v2"
 	)
 	servers := []wire.ReleaseStatus{
 		{Member: "a", Version: "v3", State: "down"}, {Member: "b", Version: "unfinished", State: "down", FailedVersion: "v2"},
@@ -351,9 +351,9 @@ func TestSiteThatGoesDownIsNotBlamedOnTheWantedVersion(t *testing.T) {
 		history []releasecmd.WantedVersion
 		last    string
 	}{
-		"three servers":      {3, historyOf("v2", "v1"), "Only if there is no shared cause, roll back to the version before v2: serf release -service=http v1"},
+		"three servers":      {3, historyOf("v2", "v1"), "If you have ruled out a shared cause, roll back to the version before v2: serf release -service=http v1"},
 		"no earlier version": {3, historyOf("v2"), "The wanted version is still v2."},
-		"two servers":        {2, historyOf("v2", "v1"), "v2 has failed to install on b. Only if there is no shared cause, release a version that works."},
+		"two servers":        {2, historyOf("v2", "v1"), "v2 failed to install on b. If you have ruled out a shared cause, release a version that works."},
 	} {
 		r := Release{Service: "http", Version: "v3", WasUp: map[string]bool{"a": true, "b": true, "c": true}}
 		r.Summary = releasecmd.Summary{ExitStatus: 2, Installed: []string{"a", "b"}}
@@ -381,7 +381,7 @@ func TestOnlyAVersionThatHasNotComeUpMayNeedALongerWait(t *testing.T) {
 		want   string
 	}{
 		"check": {runcmd.Result{Member: "a", Outcome: wire.Unhealthy},
-			"v2 has not passed its check on a within -wait-healthy=30s. Read the application's log there. Only if the application was still starting, raise that flag, and repeat."},
+			"v2 did not pass its check on a within -wait-healthy=30s. Read the application's log there. If the application was still starting, raise -wait-healthy and retry."},
 		"script":     {runcmd.Result{Outcome: wire.Failed}, ""},
 		"had passed": {runcmd.Result{Outcome: wire.Unhealthy, Cause: wire.Cause{BrokeLate: true}}, ""},
 		"undo":       {runcmd.Result{Outcome: wire.Unhealthy, Cause: wire.Cause{FailedUndo: "v1"}}, ""},
@@ -394,12 +394,12 @@ func TestOnlyAVersionThatHasNotComeUpMayNeedALongerWait(t *testing.T) {
 func TestCrashedVersionGetsNoAdviceToWaitLonger(t *testing.T) {
 	r := Release{Version: "v2", WaitHealthy: time.Minute, Crashed: []string{"b"}}
 	r.Results = []runcmd.Result{{Member: "a", Outcome: wire.Unhealthy}, {Member: "b", Outcome: wire.Unhealthy}}
-	testutil.Want(t, "advice", r.slowStart().String(), "v2 has crashed on b. Look for the cause in the application's log there.")
+	testutil.Want(t, "advice", r.slowStart().String(), "v2 crashed on b. Check the application's log there for the cause.")
 }
 
 // An application that needs two minutes to start also fails its revert, and so stays down.
 func TestSlowStartOfTheOnlyServerNamesTheWait(t *testing.T) {
-	const slow = "v2 has not passed its check on a within -wait-healthy=30s. Read the application's log there. Only if the application was still starting, raise that flag, and repeat."
+	const slow = "v2 did not pass its check on a within -wait-healthy=30s. Read the application's log there. If the application was still starting, raise -wait-healthy and retry."
 	down := []wire.ReleaseStatus{{Member: "a", Version: release.Unfinished, State: "down"}, {Member: "b", Version: "v1", State: "down"}}
 	for name, c := range map[string]struct {
 		servers          int
@@ -419,10 +419,10 @@ func TestSlowStartOfTheOnlyServerNamesTheWait(t *testing.T) {
 
 func TestEndingForecastsNoReturnPastAnObstacle(t *testing.T) {
 	for want, a := range map[string]wire.ReleaseStatus{
-		"a cannot return to v1 until you release it again with an SSH key that is allowed there.":              {Version: release.Unfinished, State: stateDown, RecordError: "key"},
-		"a cannot return to v1 while release_file cannot be written there.":                                    {Version: "v2", State: stateServing, FileError: "full"},
-		"a cannot return to v1 during the maintenance.":                                                        {Version: release.Unfinished, State: stateMaintenance},
-		"Within about a minute, servers with v2 begin to return to the wanted version v1, unless all have it.": {Version: "v2", State: stateServing},
+		"a cannot revert to v1 until you release it again with an SSH key that is allowed there.":                                     {Version: release.Unfinished, State: stateDown, RecordError: "key"},
+		"a cannot revert to v1 while release_file cannot be written there.":                                                           {Version: "v2", State: stateServing, FileError: "full"},
+		"a cannot revert to v1 during maintenance.":                                                                                   {Version: release.Unfinished, State: stateMaintenance},
+		"Within about a minute, servers running v2 will start reverting to the wanted version v1, unless every server is running it.": {Version: "v2", State: stateServing},
 	} {
 		a.Member = "a"
 		r := Release{Service: "http", Version: "v2", Summary: releasecmd.Summary{ExitStatus: release.ExitNotCommitted, Installed: []string{"a"}, IsLeased: true}}

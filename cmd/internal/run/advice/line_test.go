@@ -19,7 +19,7 @@ import (
 // A command that is only text has no purpose, so no test would have to run it.
 func TestNoHintHasACommandAsText(t *testing.T) {
 	// These name a command, and do not ask the user to run a line.
-	mentions := strings.NewReplacer("only those in serf members", "", "or use serf query", "", "does not support serf ", "")
+	mentions := strings.NewReplacer("that serf members lists", "", "or use serf query", "", "does not support serf ", "")
 	command := regexp.MustCompile(`\bserf (release|run|tags|force-leave|doctor|members|leave|info|join|query)\b`)
 	var paths []string
 	for _, pattern := range []string{"*.go", "../../../serf/release*.go", "../../../serf/run*.go"} {

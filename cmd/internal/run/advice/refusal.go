@@ -30,18 +30,18 @@ func (r Release) GuessHints() []Line {
 	case slices.Contains(guessesForRollback, r.Version):
 		instead = linef("to roll back, release the older version; to see the versions, run %s", r.list())
 	}
-	return lines(instead, linef("to release a version of that name, put -- before it, as in -- %s", r.Version))
+	return lines(instead, linef("to release a version with that name, put -- before it, as in -- %s", r.Version))
 }
 
 // DoubtOfRelease returns the hint for a release whose agent has a doubtful view.
 func (c Call) DoubtOfRelease() Line {
-	return linef("this agent may not know all servers; use another one, or run %s to see why", c.doctor())
+	return linef("this agent's server list may be incomplete; use another agent, or run %s to see why", c.doctor())
 }
 
 // DoubtOfRun returns the hint for a run whose agent has a doubtful view.
 func (c Call) DoubtOfRun() Line {
-	return linef("this agent may not know all members; use another one, or run %s to see why; "+
-		"until then, -node can select only those in serf members", c.doctor())
+	return linef("this agent's member list may be incomplete; use another agent, or run %s to see why; "+
+		"until then, -node can select only the members that serf members lists", c.doctor())
 }
 
 func (c Call) doctor() Command { return c.command(DiagnoseView, "doctor") }
@@ -49,7 +49,7 @@ func (c Call) doctor() Command { return c.command(DiagnoseView, "doctor") }
 // KeyIsNotAFile returns the hint for an identity that is a pipe, or the key itself.
 func KeyIsNotAFile() Line {
 	load := Command{LoadKey, []string{`printf '%s\n' "$KEY" | ssh-add -`}}
-	return linef("pass the file of a key, or omit -i, unset SERF_IDENTITY and load the key into ssh-agent: %s", load)
+	return linef("pass the path to a key file, or omit -i, unset SERF_IDENTITY and load the key into ssh-agent: %s", load)
 }
 
 // Key is an SSH key that a command has tried.

@@ -36,7 +36,7 @@ func (r Release) missedRollback() Line {
 	if len(names) == 0 {
 		return Line{}
 	}
-	return linef("restart the agent on %s, or stop the application there, which may still get requests without this rollback", listNames(names))
+	return linef("restart the agent on %s or stop the application there; it missed this rollback and may still be getting requests", listNames(names))
 }
 
 // isLostInInstall reports whether the outcome is unknown for no other known reason than silence.
@@ -52,7 +52,7 @@ func (r Release) unsupported() Line {
 	if len(names) == 0 {
 		return Line{}
 	}
-	return linef("on %s, start this program's agent with release_file and a handler release:%s; see the manual: reference/release.md#the-handler",
+	return linef("on %s, run the agent from this version of serf with release_file and a release:%s handler; see the manual: reference/release.md#the-handler",
 		listNames(names), r.Service)
 }
 
@@ -71,7 +71,7 @@ func (r Release) drained() Line {
 		return Line{}
 	}
 	undrain := serf(EndMaintenance, "tags").option("-delete").argument(key)
-	return linef("if the maintenance of %s is over, run this there and repeat: %s", listNames(drains), undrain)
+	return linef("if maintenance on %s is over, run this command there and retry: %s", listNames(drains), undrain)
 }
 
 func (r Release) tooFew() Line {
@@ -80,11 +80,11 @@ func (r Release) tooFew() Line {
 	case !r.Summary.TooFew:
 		return Line{}
 	case !slices.ContainsFunc(r.Results, isAvailable): // no value of -min-up helps
-		return linef("bring a server back, or end its maintenance")
+		return linef("bring a server back, or take one out of maintenance")
 	case r.MinUp > 1:
-		return linef("add or bring back servers, or lower -min-up if fewer can carry the load")
+		return linef("add or bring back servers, or lower -min-up if fewer servers can handle the load")
 	}
-	return linef("add or bring back a server; only if %s may be down during the install, use -min-up=0", r.Service)
+	return linef("add or bring back a server; use -min-up=0 only if %s is allowed to be down during the install", r.Service)
 }
 
 // prune omits a server that has failed after its script, because the release may be the cause.
@@ -107,7 +107,7 @@ func (r Release) unwritable() Line {
 	if len(names) == 0 {
 		return Line{}
 	}
-	return linef("on %s, free some space or let the agent write release_file; it tries again every few seconds", listNames(names))
+	return linef("on %s, free some space or let the agent write release_file; the agent retries every few seconds", listNames(names))
 }
 
 func (r Release) unanswered() Line {
@@ -115,7 +115,7 @@ func (r Release) unanswered() Line {
 	if len(names) == 0 {
 		return Line{}
 	}
-	return linef("run %s on %s; a firewall may block the TCP port of serf between the servers", serf(DiagnoseServer, "doctor"), listNames(names))
+	return linef("run %s on %s; a firewall may be blocking serf's TCP port between the servers", serf(DiagnoseServer, "doctor"), listNames(names))
 }
 
 // silentBalancers also names the absent ones that a server has yet to reject, because a result has
@@ -127,7 +127,7 @@ func (r Release) silentBalancers() []Line {
 			names = append(names, result.Cause.SilentBalancer)
 		}
 	}
-	step := "start the agent on %s, and repeat"
+	step := "start the agent on %s and retry"
 	switch {
 	case slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Cause.Balancer }):
 		// A load balancer has stopped the release.
@@ -150,18 +150,18 @@ func (r Release) balancers() []Line {
 	switch {
 	case slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Cause.OthersUnreached }):
 		// Without the tag of that load balancer, the release would take the site down.
-		return lines(linef("let that load balancer connect to the other servers, and repeat: open their port in the firewall, " +
+		return lines(linef("let that load balancer connect to the other servers, then retry: open their port in the firewall, " +
 			"or make the application listen on the member's address; see the manual: reference/render.md#testing-the-check"))
 	case slices.ContainsFunc(r.Results, needsRepair):
 		untag := serf(UntagBalancer, "tags").option("-delete").argument(servicetag.Name(r.Service).ListsKey())
-		return lines(linef("repair that load balancer, and repeat; to release without it, run %s there; "+
+		return lines(linef("fix that load balancer and retry; to release without it, run %s there; "+
 			"see the manual: troubleshooting.md#a-load-balancer-does-not-confirm-a-drain", untag))
 	case !slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Cause.LastServer }):
 		return nil
 	case r.Batch > 1:
-		return lines(linef("lower -batch, so that each list keeps a server; the -tag of serf render may select only some of the servers"))
+		return lines(linef("lower -batch so that each list keeps at least one server; serf render's -tag may be selecting only some of the servers"))
 	}
-	return lines(linef("add a server to that list, or check the -tag of its serf render; only if its requests may fail during the install, use -min-up=0"))
+	return lines(linef("add a server to that list, or check the -tag passed to its serf render; use -min-up=0 only if failed requests are acceptable during the install"))
 }
 
 // maintenance is for a server that would stop each release, because it was down before. After other
@@ -175,7 +175,7 @@ func (r Release) maintenance() Line {
 		return Line{}
 	}
 	drain := serf(DrainServer, "tags").option("-set").argument(servicetag.Name(r.Service).DrainKey() + "=repair")
-	return linef("if the fault is on %s and not in the version, repair it, or run this there and release again: %s", listNames(names), drain)
+	return linef("if the problem is with %s rather than the version, fix it, or run this command there and release again: %s", listNames(names), drain)
 }
 
 func (r Release) hung() Line {
@@ -186,14 +186,14 @@ func (r Release) hung() Line {
 		// The stop might hit the later release, which may be an urgent rollback.
 		return Line{}
 	}
-	return linef("only if a script hangs, end it: %s", r.stop(StopInstall, names...))
+	return linef("stop a script only if it is hung: %s", r.stop(StopInstall, names...))
 }
 
 // StalledHint returns the hint for a release that has waited long for scripts on the servers. The
 // operator who rolls back may not see the job that has started such a script. A stop without -node
 // would end the waiting release too.
 func (r Release) StalledHint(servers []string) Line {
-	return linef("only if a script hangs on %s, end it from another terminal: %s", listNames(servers), r.stop(StopAwaited, servers...))
+	return linef("if a script on %s is really hung, stop it from another terminal: %s", listNames(servers), r.stop(StopAwaited, servers...))
 }
 
 // stop returns the command that stops the given servers, or without any the release.
@@ -204,17 +204,17 @@ func (r Release) stop(purpose Purpose, servers ...string) Command {
 func (r Release) nextStep() Line {
 	switch s := r.Summary; {
 	case s.Cause.Superseded:
-		return linef("wait for the later release, and see its result with %s", r.list())
+		return linef("wait for the later release, then check its result with %s", r.list())
 	case s.ExitStatus == release.ExitIncomplete:
 		return linef("see which servers have caught up with %s", r.list())
 	case s.ExitStatus == release.ExitNotCommitted && len(s.Installed) > 0 && (s.IsLeased || s.IsRollback):
-		return linef("see what the servers have with %s", r.list())
+		return linef("check each server's version with %s", r.list())
 	case s.ExitStatus == release.ExitNotCommitted && len(s.Installed) > 0:
-		return linef("release a version that works, because the servers may differ until then; see what they have with %s", r.list())
+		return linef("release a version that works, because the servers may differ until then; check their versions with %s", r.list())
 	case slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Outcome == wire.Busy && !r.Cause.Unanswered }):
 		return linef("see which servers are installing or down with %s", r.list())
 	case s.ExitStatus == 0 && !s.Committed && !r.DryRun:
-		return linef("to release it on all servers, repeat the command without -node; to end a canary, repeat it with the wanted version")
+		return linef("to release it on all servers, rerun the command without -node; to end a canary, rerun it with the wanted version")
 	}
 	return Line{}
 }

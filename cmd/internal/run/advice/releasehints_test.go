@@ -21,7 +21,7 @@ func TestHintRepairsOnlyABrokenBalancer(t *testing.T) {
 	}{
 		{2, []wire.Cause{lastServer, lastServer}, "lower -batch"},
 		{1, []wire.Cause{lastServer}, "add a server"},
-		{2, []wire.Cause{lastServer, exited}, "repair that load balancer"},
+		{2, []wire.Cause{lastServer, exited}, "fix that load balancer"},
 		{1, []wire.Cause{{Balancer: true, OthersUnreached: true}}, "let that load balancer connect"},
 	} {
 		r := Release{Service: "http", Batch: c.batch}
@@ -39,20 +39,20 @@ func TestDeadBalancerGetsItsPrune(t *testing.T) {
 	silent := runcmd.Result{Cause: wire.Cause{Balancer: true, SilentBalancer: "lb2"}}
 	// This agent may have started after lb2 had failed.
 	r := Release{Summary: releasecmd.Summary{ExitStatus: 1}, Results: []runcmd.Result{silent, silent}}
-	testutil.WantList(t, "after a refusal", texts(r.Hints()), "start the agent on lb2, and repeat"+prune+"lb2")
+	testutil.WantList(t, "after a refusal", texts(r.Hints()), "start the agent on lb2 and retry"+prune+"lb2")
 	r = Release{Summary: releasecmd.Summary{Committed: true, IsRollback: true}, AbsentBalancers: []string{"lb1"}}
 	testutil.WantList(t, "after a rollback", texts(r.Hints()), "start the agent on lb1 before the next release"+prune+"lb1")
 }
 
 func TestOnlyADrainThatRefusesAReleaseGetsAHint(t *testing.T) {
-	const end = " is over, run this there and repeat: serf tags -delete drain_http"
+	const end = " is over, run this command there and retry: serf tags -delete drain_http"
 	for name, c := range map[string]struct {
 		summary  releasecmd.Summary
 		canaries []string
 		want     string
 	}{
-		"too few":         {releasecmd.Summary{ExitStatus: 1, TooFew: true}, nil, "if the maintenance of a (drain_http=disk), b (drain_http=x\\n)" + end},
-		"canary":          {releasecmd.Summary{ExitStatus: 1}, []string{"a"}, "if the maintenance of a (drain_http=disk)" + end},
+		"too few":         {releasecmd.Summary{ExitStatus: 1, TooFew: true}, nil, "if maintenance on a (drain_http=disk), b (drain_http=x\\n)" + end},
+		"canary":          {releasecmd.Summary{ExitStatus: 1}, []string{"a"}, "if maintenance on a (drain_http=disk)" + end},
 		"another refusal": {releasecmd.Summary{ExitStatus: 1}, []string{"c"}, ""},
 		"success":         {releasecmd.Summary{Committed: true}, nil, ""},
 	} {
@@ -62,7 +62,7 @@ func TestOnlyADrainThatRefusesAReleaseGetsAHint(t *testing.T) {
 }
 
 func TestRollbackNamesTheSilentServersThatMissIt(t *testing.T) {
-	const hint = "restart the agent on web3, or stop the application there, which may still get requests without this rollback"
+	const hint = "restart the agent on web3 or stop the application there; it missed this rollback and may still be getting requests"
 	rollback := releasecmd.Summary{ExitStatus: release.ExitIncomplete, Committed: true, IsRollback: true}
 	endedBy := func(cause wire.Cause) releasecmd.Summary {
 		return releasecmd.Summary{ExitStatus: release.ExitNotCommitted, Committed: true, IsRollback: true, Cause: cause}

@@ -39,7 +39,7 @@ func NoReplyHints(results []runcmd.Result) []Line {
 	return lines(linef("check what runs on %s: "+embeddedMember, listNames(names)))
 }
 
-const embeddedMember = "a program that embeds a member gives no reply, and neither does HashiCorp Serf"
+const embeddedMember = "neither HashiCorp Serf nor a program that embeds a member will reply"
 
 func (r Run) has(is func(runcmd.Result) bool) bool { return slices.ContainsFunc(r.Results, is) }
 
@@ -47,19 +47,19 @@ func (r Run) has(is func(runcmd.Result) bool) bool { return slices.ContainsFunc(
 func (r Run) obstacles() []Line {
 	hints := r.failedMembers()
 	if r.has(hasRestarted) {
-		hints = append(hints, linef("check the result on the host: an agent that has restarted does not log it, and the script may still run"))
+		hints = append(hints, linef("check the result on the host: an agent that restarted will not log it, and the script may still be running"))
 	}
 	if r.has(isUnsettled) {
-		hints = append(hints, linef("before you repeat the run on an unknown member, search its log for %s", r.Results[0].Run))
+		hints = append(hints, linef("before retrying on a member whose outcome is unknown, search its log for %s", r.Results[0].Run))
 	}
 	if busy := members(r.Results, hasOutcome(wire.Busy)); len(busy) > 0 && !r.IsStop {
 		hints = append(hints,
-			linef("wait until the handler has ended on the busy members, and try again; another deploy may be in progress"),
-			linef("only if it hangs, abort it: %s", r.stop(StopBusy, busy)))
+			linef("wait for the handler to finish on the busy members, then try again; another deploy may be in progress"),
+			linef("abort the handler only if it is hung: %s", r.stop(StopBusy, busy)))
 	}
 	mayRun := func(r runcmd.Result) bool { return isUnsettled(r) && !hasLeft(r) }
 	if running := members(r.Results, mayRun); len(running) > 0 && !r.IsStop {
-		hints = append(hints, linef("to end the scripts that still run: %s", r.stop(StopScripts, running)))
+		hints = append(hints, linef("to stop the scripts that are still running: %s", r.stop(StopScripts, running)))
 	}
 	if r.has(isPaused) {
 		// Only the operator knows the port.
@@ -76,7 +76,7 @@ func (r Run) failedMembers() []Line {
 	}
 	var expect string
 	if r.HasExpect {
-		expect = "; in both cases, lower -expect"
+		expect = "; either way, lower -expect"
 	}
 	return forEach(failed, func(name string) Line {
 		return linef("add -status=alive, or remove %s with %s%s", name, r.command(RemoveMember, "force-leave").argument(name), expect)
@@ -86,18 +86,18 @@ func (r Run) failedMembers() []Line {
 // rollbackOrRepeat returns the hints to go back and to go on. No member is in both.
 func (r Run) rollbackOrRepeat() (hints []Line) {
 	if failed := members(r.Results, func(r runcmd.Result) bool { return r.Outcome.Started() && hasFailed(r) }); len(failed) > 0 {
-		hints = append(hints, linef("a member has failed after its script; find out on that host whether the release is the cause; "+
-			"when it is back, a rollback also needs %s", selection(SelectFailed, failed)))
+		hints = append(hints, linef("a member failed after its script ran; check on that host whether the release was the cause; "+
+			"once it is back, a rollback also needs %s", selection(SelectFailed, failed)))
 	}
 	if r.has(isOvertaken) {
-		hints = append(hints, linef("the checks could not judge this release on the unknown members; find out which release they have"))
+		hints = append(hints, linef("the checks could not verify this release on the members whose outcome is unknown; check which release they are running"))
 	}
 	if r.has(isUnconfirmed) {
-		hints = append(hints, linef("a script has succeeded, but its service may be down; look at %s before you go on or roll back",
+		hints = append(hints, linef("a script succeeded, but its service may be down; check %s before you continue or roll back",
 			r.command(ListMembers, "members")))
 	}
 	// After a late break, ok says nothing about the other members with this release.
-	text, isSuspect := "to roll the unhealthy members back", hasOutcome(wire.Unhealthy)
+	text, isSuspect := "to roll back the unhealthy members", hasOutcome(wire.Unhealthy)
 	if r.has(brokeLate) {
 		text, isSuspect = "to roll back all members whose script ran", func(r runcmd.Result) bool { return r.Outcome.Started() }
 	}
@@ -106,7 +106,7 @@ func (r Run) rollbackOrRepeat() (hints []Line) {
 	}
 	// A host that has left may only be rebooting, and then returns with the broken release.
 	if left := members(r.Results, func(r runcmd.Result) bool { return isSuspect(r) && hasLeft(r) }); len(left) > 0 && r.has(brokeLate) {
-		hints = append(hints, linef("a member has left after its start; if it comes back, a rollback also needs %s", selection(SelectLeft, left)))
+		hints = append(hints, linef("a member left after the run started on it; if it comes back, a rollback also needs %s", selection(SelectLeft, left)))
 	}
 	return append(hints, r.repeatOthers()...)
 }
@@ -122,7 +122,7 @@ func (r Run) repeatOthers() []Line {
 	if n := len(others) - namesMax; n > 0 {
 		others, more = others[:namesMax], " and "+strconv.Itoa(n)+" more"
 	}
-	return lines(linef("to repeat the others, %sselect them with %s%s", r.omissions(), selection(SelectOthers, others), more))
+	return lines(linef("to retry the rest, %sselect them with %s%s", r.omissions(), selection(SelectOthers, others), more))
 }
 
 // selection returns the flags that select the members.

@@ -105,9 +105,9 @@ func (r Release) hasWanted(state string) bool {
 // describeReturn returns the text before a command that releases the wanted version. That is usual,
 // unless the version is in doubt.
 func (r Release) describeReturn(usual string) string {
-	const onlyIf = ". Only if it works, return to it"
+	const onlyIf = ". Return to it only if you know it works"
 	if r.isWantedInDoubt() {
-		return "No server is known to serve the wanted version " + r.wanted() + onlyIf
+		return "No server is known to be serving the wanted version " + r.wanted() + onlyIf
 	}
 	if outage := r.describeOutage(r.wanted(), r.Canaries...); outage != "" {
 		return outage + onlyIf

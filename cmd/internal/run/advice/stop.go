@@ -24,7 +24,7 @@ func (r Release) releaseGoesOn() Line {
 	if running.IsRollback && running.Version == r.wanted() {
 		return Line{} // it is committed, so no stop ends it
 	}
-	return linef("With -node, the release of %s goes on, unless an install fails. To stop it: %s", running.Version, r.stop(StopRelease))
+	return linef("With -node, the release of %s continues unless an install fails. To stop it: %s", running.Version, r.stop(StopRelease))
 }
 
 // stays describes the versions without a commit.
@@ -43,7 +43,7 @@ func (r Release) stays() (all []Line) {
 		case isInProgress:
 			continue
 		case version == s.Stopped && !s.IsLeased:
-			all = append(all, linef("%s may stay on %s: only its command undoes it, and not where the service was down before.", version, servers))
+			all = append(all, linef("%s may stay on %s: only the command that released it can undo it, and not where the service was already down.", version, servers))
 		default:
 			all = append(all, linef("%s is not committed: it stays on %s until the next release.", version, servers))
 		}
@@ -68,7 +68,7 @@ func (r Release) waysBackFromStop() []Line {
 	isUnsettled := len(r.servers(func(s wire.ReleaseStatus) bool { return s.State == stateInstalling })) > 0
 	wanted, hasDied := r.wanted(), r.hasWantedDied() && !isUnsettled
 	if wanted == "" {
-		return lines(linef("No version is committed, so release the one that the servers should have."))
+		return lines(linef("No version is committed, so release the version that the servers should run."))
 	}
 	if hasDied {
 		return lines(r.wayPastWanted("The wanted version " + wanted + " has been down."))
@@ -77,7 +77,7 @@ func (r Release) waysBackFromStop() []Line {
 	if !r.isWantedInDoubt() || len(r.failedOn(wanted)) > 0 {
 		return lines(back)
 	}
-	return lines(back, r.wayPastWanted(wanted+" may have died before the release."))
+	return lines(back, r.wayPastWanted(wanted+" may have gone down before the release."))
 }
 
 // wayPastWanted follows the reason for leaving the wanted version with the way to an earlier one.
@@ -113,9 +113,9 @@ func (r Release) spreads() (all []Line) {
 		// After the stop of a release, a catch-up leads to the version that the operator wants.
 		return nil
 	case len(s.CatchingUp) > 0:
-		all = lines(linef("%s is the wanted version, and still spreads to %s. Only another release ends that.", wanted, listNames(s.CatchingUp)))
+		all = lines(linef("%s is the wanted version and is still rolling out to %s. Only another release can stop it.", wanted, listNames(s.CatchingUp)))
 	case len(s.Installed) > 0:
-		all = lines(linef("%s is the wanted version, and stays until the next release.", wanted))
+		all = lines(linef("%s is the wanted version and will stay until the next release.", wanted))
 	default:
 		return nil
 	}
@@ -125,5 +125,5 @@ func (r Release) spreads() (all []Line) {
 	// The release may be days old, and only a new host may lack it. It may also have replaced a bad
 	// version without being a rollback.
 	change := cmp.Or(Mark(r.Overview.History, 1), "replaced by "+wanted)
-	return append(all, r.offer(earlier+" was "+change+". Only if that was a mistake, return to it"+usualFlags, ReplaceWanted, earlier))
+	return append(all, r.offer(earlier+" was "+change+". If that was a mistake, return to it"+usualFlags, ReplaceWanted, earlier))
 }

@@ -26,7 +26,7 @@ func (c *Caller) AskBalancer(ctx context.Context, name, service string, q wire.D
 	switch {
 	case r.Reply == nil && r.Last.Closed && !r.Last.Gone:
 		// HashiCorp Serf closes the stream, and so does an agent that has too many.
-		detail = "it closes the connection, as HashiCorp Serf does; replace its agent, or delete its tag"
+		detail = "it closed the connection, as HashiCorp Serf does; replace its agent, or delete its tag"
 	case r.Reply == nil && r.Last.Cause.TargetNotKnown:
 		detail = silent("member has left or failed")
 	case r.Reply == nil:

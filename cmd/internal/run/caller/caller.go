@@ -78,7 +78,7 @@ func (c *Caller) AgentName(ctx context.Context) (string, error) {
 	}
 	r, err := wire.Decode[wire.Relayed](b)
 	if err != nil {
-		return "", fmt.Errorf("reply of the agent: %w", err)
+		return "", fmt.Errorf("invalid reply from the agent: %w", err)
 	}
 	return r.Agent, nil
 }

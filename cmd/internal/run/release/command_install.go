@@ -68,7 +68,7 @@ func (c *Command) haltAfterFailure(server string) {
 	if c.summary.Problem == "" {
 		c.failedFirst = server
 	}
-	c.halt("the install has failed on " + server)
+	c.halt("the install failed on " + server)
 }
 
 // Passing reports that the release has passed the check of a server once, before Finished.
@@ -90,7 +90,7 @@ func (c *Command) Finished(now time.Time, server string, r Result) {
 		if willRetry {
 			return
 		}
-		r.Detail = "no turn within -timeout: " + r.Detail
+		r.Detail = "did not get its turn within -timeout: " + r.Detail
 	}
 	c.rollout.remove(now, server)
 	if c.rollback != nil {
@@ -132,13 +132,13 @@ func (c *Command) noteInstall(server string, r Result) {
 			c.summary.Problem = "" // the following problem says more
 		}
 		// The previous version may no longer start. An undo would break the servers that work.
-		c.abandon(server + " has failed, and so has its revert")
+		c.abandon(server + " failed to install, and then failed to revert")
 	case r.Outcome == Unknown:
 		c.halt("the outcome on " + server + " is unknown")
 	case r.Outcome.Started():
 		c.haltAfterFailure(server)
 	default:
-		c.halt("the install has not started on " + server)
+		c.halt("the install did not start on " + server)
 	}
 }
 

@@ -172,9 +172,9 @@ func (c *Command) concludeCommit() {
 		return status != nil && status.Wanted == c.stamp
 	}
 	if !slices.ContainsFunc(slices.Sorted(maps.Keys(c.round.replies)), confirms) {
-		c.summary.Problem, c.summary.Cause.Interrupted = "no server has confirmed the commit", false
+		c.summary.Problem, c.summary.Cause.Interrupted = "no server confirmed the commit", false
 		if c.summary.Committed {
-			c.summary.Problem = "no server has confirmed the end of the rollback"
+			c.summary.Problem = "no server confirmed that the rollback finished"
 		}
 		c.conclude()
 		return
@@ -226,7 +226,7 @@ func (c *Command) judgeCommit(m Member, reservesCount bool) (verdict Result, lac
 		// Without the record, it would not catch up after a maintenance, or would revert too far.
 		return reply.Refusal, true
 	case status == nil:
-		return Result{Outcome: Skipped, Detail: "it has joined during the commit"}, true
+		return Result{Outcome: Skipped, Detail: "it joined during the commit"}, true
 	case status.Wanted != c.stamp || status.Highest.After(c.stamp):
 		// Another command has overtaken this one, so the server will not keep the version.
 		return Result{Outcome: Superseded, Detail: detailSuperseded}, true
@@ -239,11 +239,11 @@ func (c *Command) judgeCommit(m Member, reservesCount bool) (verdict Result, lac
 	case status.Installed == c.stamp:
 		return Result{Outcome: OK}, false
 	case status.Health == Maintenance:
-		return Result{Outcome: InMaintenance, Detail: detailMaintenance + "; it installs before it serves again"}, false
+		return Result{Outcome: InMaintenance, Detail: detailMaintenance + "; it will install before serving again"}, false
 	case t.mayHave:
 		return Result{Outcome: Unknown, Detail: detailReplaced}, true
 	}
-	return Result{Outcome: Skipped, Detail: "it has joined or returned meanwhile, and has yet to catch up"}, true
+	return Result{Outcome: Skipped, Detail: "it joined or came back in the meantime and has not caught up yet"}, true
 }
 
 func (c *Command) finish(exitStatus int) {

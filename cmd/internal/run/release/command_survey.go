@@ -87,7 +87,7 @@ func (c *Command) noteRefusal(server string, refusal Result) {
 	if c.rollback != nil && refusal.Outcome == Skipped && !refusal.Unanswered {
 		return // a dry run has found that it cannot install, and the rollback would pass over it
 	}
-	c.halt(server + " has rejected the release")
+	c.halt(server + " rejected the release")
 }
 
 // available returns the servers that have replied, and are not in maintenance.
@@ -107,7 +107,7 @@ func (c *Command) checkServers() bool {
 	// a rollback during an outage could start.
 	if c.summary.Problem == "" && len(available) <= c.options.MinUp {
 		c.summary.TooFew = true
-		c.halt(fmt.Sprintf("too few servers are reachable and outside maintenance (%d; -min-up=%d needs %d)",
+		c.halt(fmt.Sprintf("too few servers are reachable and not in maintenance (%d; -min-up=%d needs %d)",
 			len(available), c.options.MinUp, c.options.MinUp+1))
 	}
 	if c.summary.Problem != "" {

@@ -108,30 +108,30 @@ var (
 	ok, skipped, ready = is(OK, ""), is(Skipped, ""), is(Ready, "")
 	undone             = is(Failed, "undone: reverted to v1")
 	left, lost         = is(Skipped, DetailLeft), is(Unreachable, DetailFailed)
-	maintained         = is(Skipped, "in maintenance; it installs before it serves again")
+	maintained         = is(Skipped, "in maintenance; it will install before serving again")
 	allOld, allNew     = []string{"v1", "v1", "v1"}, []string{"v2", "v2", "v2"}
 )
 
 const interrupted = "the command was interrupted"
 
 func TestCommandStartsNothingInDoubt(t *testing.T) {
-	tooFew := refused("too few servers are reachable and outside maintenance (1; -min-up=1 needs 2)", 2)
+	tooFew := refused("too few servers are reachable and not in maintenance (1; -min-up=1 needs 2)", 2)
 	tooFew.TooFew = true
 	playCases(t, map[string]commandCase{
 		"HashiCorp Serf": {
 			play: func(y *story) { y.web3.isHashiCorp, y.options.MinUp = true, 2 }, tookMax: 2 * sec,
-			summary: refused("web3 has rejected the release", 3), results: []Result{skipped, skipped, is(Unsupported, "no reply")},
+			summary: refused("web3 rejected the release", 3), results: []Result{skipped, skipped, is(Unsupported, "no reply")},
 		},
 		"missing key": {
 			play:    func(y *story) { y.web3.lacksKey = true },
-			summary: refused("web3 has rejected the release", 3), results: []Result{skipped, skipped, is("denied", keyNotAllowed)},
+			summary: refused("web3 rejected the release", 3), results: []Result{skipped, skipped, is("denied", keyNotAllowed)},
 		},
 		"disk is known to be full": {
 			play: func(y *story) {
 				y.web3.isDiskFull = true
 				y.await(y.startCall("v1", y.options).hasEnded)
 			},
-			summary: refused("web3 has rejected the release", 3), results: []Result{skipped, skipped, is(Skipped, diskIsFull)},
+			summary: refused("web3 rejected the release", 3), results: []Result{skipped, skipped, is(Skipped, diskIsFull)},
 		},
 		"too few": {
 			play: func(y *story) {
@@ -296,7 +296,7 @@ func TestCommitAccountsForEveryServer(t *testing.T) {
 				y.startUntil(y.installs(y.web3))
 				y.addHost(true)
 			},
-			summary: committed("123", "4"), results: []Result{ok, ok, ok, is(Skipped, "it has joined or returned meanwhile, and has yet to catch up")},
+			summary: committed("123", "4"), results: []Result{ok, ok, ok, is(Skipped, "it joined or came back in the meantime and has not caught up yet")},
 		},
 		"new server and interruption during the commit": {
 			play: func(y *story) {
@@ -305,7 +305,7 @@ func TestCommitAccountsForEveryServer(t *testing.T) {
 				y.gossip()
 				y.call.interrupt()
 			},
-			summary: committed("123", "4"), results: []Result{ok, ok, ok, is(Skipped, "it has joined during the commit")},
+			summary: committed("123", "4"), results: []Result{ok, ok, ok, is(Skipped, "it joined during the commit")},
 		},
 		"lost file during the commit": {
 			play: func(y *story) {
@@ -321,7 +321,7 @@ func TestCommitAccountsForEveryServer(t *testing.T) {
 				y.startUntil(y.commits)
 				y.ci.side = 1
 			},
-			summary: failed("no server has confirmed the commit", "123"), results: []Result{ok, ok, ok}, versions: allNew,
+			summary: failed("no server confirmed the commit", "123"), results: []Result{ok, ok, ok}, versions: allNew,
 		},
 	})
 }
@@ -336,7 +336,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 	playCases(t, map[string]commandCase{
 		"broken": {
 			play:    func(y *story) { y.lifetimes["v2"] = 0 },
-			summary: failed("the install has failed on web1", ""), results: []Result{reverted, skipped, skipped}, versions: allOld,
+			summary: failed("the install failed on web1", ""), results: []Result{reverted, skipped, skipped}, versions: allOld,
 		},
 		"broken, and a rare check hides a dead server": {
 			play: func(y *story) {
@@ -344,12 +344,12 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.run(time.Minute)
 				y.lifetimes["v2"], y.web3.worksUntil = 0, epoch
 			},
-			summary: failed("the install has failed on web3", "3"),
-			results: []Result{skipped, skipped, is(Unhealthy, "status 503; not reverted: it was down before")},
+			summary: failed("the install failed on web3", "3"),
+			results: []Result{skipped, skipped, is(Unhealthy, "status 503; not reverted: it was already down")},
 		},
 		"third fails": {
 			play:    breaksOnWeb3,
-			summary: failed("the install has failed on web3", ""), results: []Result{undone, undone, reverted}, versions: allOld,
+			summary: failed("the install failed on web3", ""), results: []Result{undone, undone, reverted}, versions: allOld,
 		},
 		"repaired server is not undone": {
 			play: func(y *story) {
@@ -357,19 +357,19 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.run(noticeTime)
 				breaksOnWeb3(y)
 			},
-			summary: failed("the install has failed on web3", "2"), results: []Result{undone, ok, reverted},
+			summary: failed("the install failed on web3", "2"), results: []Result{undone, ok, reverted},
 		},
 		"revert fails": {
 			play: func(y *story) {
 				breaksOnWeb3(y)
 				y.lifetimes["v1"] = 0
 			},
-			summary: failed("web3 has failed, and so has its revert", "123"),
+			summary: failed("web3 failed to install, and then failed to revert", "123"),
 			results: []Result{ok, ok, is(Unhealthy, "status 503; failed to revert to v1: status 503")},
 		},
 		"undo fails": {
 			play:    func(y *story) { y.web3.isDiskFull, y.lifetimes["v1"] = true, 0 },
-			summary: failed("the install has not started on web3", "12"),
+			summary: failed("the install did not start on web3", "12"),
 			results: []Result{is(Unhealthy, "the undo has not succeeded: v1: status 503"), ok, is(Skipped, diskIsFull)},
 		},
 		"no turn": {
@@ -378,10 +378,10 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.startUntil(y.installs(y.web2))
 				y.web2.maintenance = true
 			},
-			summary: failed("the install has not started on web3", "12"),
+			summary: failed("the install did not start on web3", "12"),
 			results: []Result{
-				is(Failed, "not undone: no turn within -timeout: too few other servers serve (1; want 2)"), is(Failed, "not undone: in maintenance"),
-				is(Busy, "no turn within -timeout: too few other servers serve (1; want 2)"),
+				is(Failed, "not undone: did not get its turn within -timeout: too few other servers are serving (1; want 2)"), is(Failed, "not undone: in maintenance"),
+				is(Busy, "did not get its turn within -timeout: too few other servers are serving (1; want 2)"),
 			},
 		},
 		"agent restarts in its install": {
@@ -399,7 +399,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.startUntil(y.drains(y.web2))
 				y.web1.worksUntil = y.now.Add(30 * sec)
 			},
-			summary: failed("web1 no longer serves the release", ""), versions: allOld,
+			summary: failed("web1 is no longer serving the release", ""), versions: allOld,
 			results: []Result{is(Unhealthy, "was ok, but then: status 503; undone: reverted to v1"), cancelled, skipped},
 		},
 		"second server dies late": {
@@ -408,7 +408,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.startUntil(y.drains(y.web3))
 				y.web2.worksUntil = epoch
 			},
-			summary: failed("web2 no longer serves the release", ""),
+			summary: failed("web2 is no longer serving the release", ""),
 			results: []Result{undone, is(Unhealthy, "was ok, but then: status 503; undone: reverted to v1"), cancelled},
 		},
 		"first server crashes briefly": {
@@ -416,7 +416,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.startUntil(y.installs(y.web2))
 				y.web1.exit()
 			},
-			summary: failed("web1 no longer serves the release", ""), versions: allOld,
+			summary: failed("web1 is no longer serving the release", ""), versions: allOld,
 			results: []Result{is(Unhealthy, "was ok, but then: its service was down for a while; undone: reverted to v1"), undone, skipped},
 		},
 		"second server crashes": {
@@ -425,7 +425,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.startUntil(y.drains(y.web3))
 				y.web2.crash()
 			},
-			summary: failed("web2 no longer serves the release", "2"),
+			summary: failed("web2 is no longer serving the release", "2"),
 			results: []Result{undone, is(Unhealthy, "was ok, but then: member is failed; not undone: timeout"), cancelled},
 		},
 		"canary enters maintenance": {
@@ -435,7 +435,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.web2.maintenance = true
 				y.after(2*sec, func() { y.web2.maintenance = false })
 			},
-			summary: failed("the install has not started on web2", ""), results: []Result{undone, is(Skipped, detailMaintenance), skipped},
+			summary: failed("the install did not start on web2", ""), results: []Result{undone, is(Skipped, detailMaintenance), skipped},
 		},
 		"interruption": {
 			play: func(y *story) {

@@ -152,5 +152,5 @@ func (c *Command) relapse(server string, r Result) {
 		c.watch.changed = slices.DeleteFunc(c.watch.changed, func(name string) bool { return name == server })
 		return
 	}
-	c.halt(server + " no longer serves the release")
+	c.halt(server + " is no longer serving the release")
 }

@@ -157,5 +157,5 @@ func TestCommitNeedsAServerThatHasItsRecord(t *testing.T) {
 		status.Wanted = releaseOf(1).Stamp
 		return &status
 	})
-	want(t, "the problem", d.done.Problem, "no server has confirmed the commit")
+	want(t, "the problem", d.done.Problem, "no server confirmed the commit")
 }

@@ -54,7 +54,7 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 			parts = []string{site.describeLease(leased, down, wanted.Version, left)}
 		}
 		for _, obstacle := range slices.Sorted(maps.Keys(blocked)) {
-			parts = append(parts, fmt.Sprintf("%s cannot return to %s %s", ListNames(blocked[obstacle]), wanted.Version, obstacle))
+			parts = append(parts, fmt.Sprintf("%s cannot revert to %s %s", ListNames(blocked[obstacle]), wanted.Version, obstacle))
 		}
 		if len(keeping) > 0 {
 			parts = append(parts, "it stays on "+ListNames(keeping)+" until the next release")
@@ -69,11 +69,11 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 func (s *Status) Obstacle() string {
 	switch {
 	case s.RecordError != "":
-		return "while the signature of that version is rejected there"
+		return "while that version's signature is rejected there"
 	case s.StoreError != "":
 		return "while release_file cannot be written there"
 	case s.Health == Maintenance:
-		return "during the maintenance"
+		return "during maintenance"
 	}
 	return ""
 }
@@ -112,13 +112,13 @@ func (o *outlook) describeLease(leased, down []string, wanted string, left time.
 	}
 	switch {
 	case o.failedOn != "":
-		return fmt.Sprintf("%s until %s has been installed on %s, where that has failed", stays, wanted, o.failedOn)
+		return fmt.Sprintf("%s until %s is installed on %s, where its install failed", stays, wanted, o.failedOn)
 	case o.isWantedFailing():
 		return fmt.Sprintf("%s as long as %s%s", stays, wanted, detailFailing)
 	case o.stuck != "":
-		return fmt.Sprintf("%s as long as %s has the turn, and rejects the signature of %s", stays, o.stuck, wanted)
+		return fmt.Sprintf("%s as long as %s has the turn and rejects the signature of %s", stays, o.stuck, wanted)
 	case left < time.Second:
-		return fmt.Sprintf("%s will return to %s in the next free turn", servers, wanted)
+		return fmt.Sprintf("%s will revert to %s at the next free turn", servers, wanted)
 	}
-	return fmt.Sprintf("in %d s, %s will begin to return to %s, one server at a time", left.Round(time.Second)/time.Second, servers, wanted)
+	return fmt.Sprintf("in %d s, %s will start reverting to %s, one server at a time", left.Round(time.Second)/time.Second, servers, wanted)
 }

@@ -82,7 +82,7 @@ func CheckVersion(version string) error {
 	isForbidden := func(r rune) bool { return !isAlphanumeric(r) && !strings.ContainsRune("._+-~:@", r) }
 	switch {
 	case version == Unfinished:
-		return fmt.Errorf("invalid version %q: servers use this word for an install that has not succeeded", version)
+		return fmt.Errorf("invalid version %q: this name is reserved for installs that have not succeeded", version)
 	case version == "", len(version) > versionBytesMax, !isAlphanumeric(rune(version[0])), strings.ContainsFunc(version, isForbidden):
 		return fmt.Errorf("invalid version %.200q: want 1 to %d letters, digits and ._+-~:@, beginning with a letter or digit",
 			version, versionBytesMax)
@@ -165,8 +165,8 @@ const (
 
 const (
 	detailMaintenance = "in maintenance"
-	detailSuperseded  = "a later release has begun"
-	detailFailing     = " has been down within two minutes on at least half of the servers that have it"
+	detailSuperseded  = "a later release has started"
+	detailFailing     = " has been down in the last two minutes on at least half of the servers that have it"
 )
 
 // listedNamesMax limits the servers that a message names.

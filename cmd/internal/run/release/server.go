@@ -162,7 +162,7 @@ func (s *Server) Observe(now time.Time, h Host) {
 func (s *Server) holdInMaintenance(now time.Time) {
 	if (s.host.Maintenance || s.awaitsRecord) && s.hasMissedRelease(now) && !s.state.Held {
 		s.state.Held = true
-		s.log("stays drained after its maintenance until it has caught up")
+		s.log("stays drained after maintenance until it has caught up")
 	}
 }
 
@@ -287,7 +287,7 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 		status.LastError = cmp.Or(s.catchUp.waitsFor, s.lastError)
 	}
 	if s.awaitsRecord && !s.host.Maintenance {
-		status.LastError = "waits for the record of another server"
+		status.LastError = "waiting for another server's record"
 	}
 	status.LastError = cmp.Or(s.turnWait.text(now), status.LastError)
 	return status

@@ -95,8 +95,8 @@ func (s *Server) pauseAfterCutOff(now time.Time) {
 	for n := 0; n < s.state.CutOff && s.catchUp.pause < retryMax; n++ {
 		s.catchUp.noteFailure(now)
 	}
-	s.lastError = fmt.Sprintf("its agent ended during the last install (%d in a row); the script must not restart it", s.state.CutOff)
-	s.warn("tries to catch up again in %v: %s", s.catchUp.pause, s.lastError)
+	s.lastError = fmt.Sprintf("its agent exited during the last install (%d in a row); the script must not restart the agent", s.state.CutOff)
+	s.warn("will try to catch up again in %v: %s", s.catchUp.pause, s.lastError)
 }
 
 // awaitedCommand returns why a command keeps the catch-up from starting, or "". The record is the
@@ -113,9 +113,9 @@ func (s *Server) awaitedCommand(now time.Time) string {
 	case n == nil, s.state.KeepsTurn && (s.state.Held || n.Stamp == s.state.Record.stamp()):
 		// A command may be waiting for the turn that only this catch-up returns.
 	case n.Purpose == ForRollback:
-		return "a rollback to " + n.Version + " has begun"
+		return "a rollback to " + n.Version + " has started"
 	case n.Purpose != ForCanary && s.host.Announced:
-		return "a release of " + n.Version + " has begun"
+		return "a release of " + n.Version + " has started"
 	}
 	return ""
 }
@@ -134,12 +134,12 @@ func (s *Server) objection(j *job, others tally) string {
 	hasOutlasted := j.isMarked || s.leaseLeft(s.servedAt) == 0
 	switch wanted, isLapse := s.state.wanted(), s.state.isAhead() && !s.state.Held; {
 	case isLapse && hasOutlasted && (s.peers.failedOn != "" || s.failedVersion == wanted):
-		return wanted + " has failed to install on " + cmp.Or(s.peers.failedOn, "this server")
+		return wanted + " failed to install on " + cmp.Or(s.peers.failedOn, "this server")
 	case isLapse && others.replied == 0 && !s.isAlone():
-		return "no other server has replied, and one may have the commit"
+		return "no other server has replied, and one of them may have the commit"
 	case s.seemsDeadHere(others) && (j.isMarked || s.rollback != ""):
 		// One that is down may need the record. After a pass in a rollback, the load is the cause.
-		return wanted + " has been down here, and serves on no other server"
+		return wanted + " has been down here and is not serving on any other server"
 	case j.isMarked && others.isWantedFailing():
 		// The last working server would switch to a version that crashes.
 		return wanted + detailFailing
@@ -170,7 +170,7 @@ func (s *Server) endCatchUp(now time.Time, r Result) {
 	case Busy:
 		c.waitsFor = waitsForTurnBecause + r.Detail
 		if c.attempts == 0 {
-			s.log("is behind, and %s", c.waitsFor)
+			s.log("is behind and is %s", c.waitsFor)
 		}
 		c.attempts++
 		limit := turnBackoffMax + time.Duration(len(s.peers.alive))*turnBackoffPerServer

@@ -23,7 +23,7 @@ func TestCatchUpBacksOffWithoutEnd(t *testing.T) {
 	}
 	want(t, "the pauses in seconds", pauses, []time.Duration{30, 60, 120, 240, 480, 600, 600})
 	want(t, "the first result", b.caughtUp[0], Result{Outcome: Failed, Detail: "v2: exit status 22", Cause: FullCause{UndoVersion: "v2"}})
-	want(t, "the log", b.lines[1], Line{false, "catches up with v2"})
+	want(t, "the log", b.lines[1], Line{false, "is catching up to v2"})
 	want(t, "the log", b.lines[3], Line{true, "failed to catch up, next attempt in 30s: v2: exit status 22"})
 	b.playScript("")
 	b.run(time.Minute)
@@ -66,8 +66,8 @@ func TestCatchUpWaitsQuietlyForItsTurn(t *testing.T) {
 	if attempts := len(b.asked) / 2; attempts < 150 || attempts > 250 {
 		t.Errorf("%d attempts in 10 minutes", attempts)
 	}
-	want(t, "the log", b.lines[1:], []Line{{false, "is behind, and waits for its turn: a has the turn"}})
-	want(t, "LastError", b.status().LastError, "waits for its turn: a has the turn")
+	want(t, "the log", b.lines[1:], []Line{{false, "is behind and is waiting for its turn: a has the turn"}})
+	want(t, "LastError", b.status().LastError, "waiting for its turn: a has the turn")
 	want(t, "the failures", b.caughtUp, nil)
 	b.peers["a"].Status.Marked = false
 	b.until(func() bool { return b.shown.Drained })
@@ -106,7 +106,7 @@ func TestHoldLastsUntilTheLatestRecordIsInstalled(t *testing.T) {
 	b.Learn(b.now, recordOf(2))
 	want(t, "Drained", b.Announcement(b.now).Drained, true)
 	b.run(time.Minute)
-	want(t, "the log", b.lines[1:], []Line{{false, "stays drained after its maintenance until it has caught up"}})
+	want(t, "the log", b.lines[1:], []Line{{false, "stays drained after maintenance until it has caught up"}})
 	want(t, "in maintenance", b.shown, Announcement{Version: "v1", Drained: true})
 
 	b = newBench(t, b.file)
@@ -187,7 +187,7 @@ func TestInstallsThatEndTheAgentHavePauses(t *testing.T) {
 			b = newBench(t, b.file)
 		}
 		want(t, "the pauses in seconds after a "+name, pauses, []time.Duration{0, 0, 30, 60, 120})
-		want(t, "LastError", b.status().LastError, "its agent ended during the last install (4 in a row); the script must not restart it")
+		want(t, "LastError", b.status().LastError, "its agent exited during the last install (4 in a row); the script must not restart the agent")
 		b.playScript("exit status 1")
 		b.run(sec)
 		want(t, "the pause after a restart that follows a failure", newBench(t, b.file).awaitScript().Truncate(10*sec), 0)
@@ -207,7 +207,7 @@ func TestRollbackHoldsCatchUpsBack(t *testing.T) {
 		b.asked = nil
 		b.run(20 * sec)
 		want(t, "the questions for a turn "+name, b.asked, nil)
-		want(t, "LastError "+name, b.status().LastError, waitsForTurnBecause+"a rollback to v3 has begun")
+		want(t, "LastError "+name, b.status().LastError, waitsForTurnBecause+"a rollback to v3 has started")
 		b.Learn(b.now, recordOf(3))
 		want(t, "the wait after the commit", b.awaitScript().Truncate(10*sec), 0)
 		want(t, "the scripts", b.scripts, []string{"v3"})
@@ -264,7 +264,7 @@ func TestRecoveryEndsTheCountOfCutOffInstalls(t *testing.T) {
 		},
 	} {
 		b := newBench(t, State{Record: recordOf(2), Version: Unfinished, Held: true, CutOff: 2})
-		want(t, "the log", b.lines[1:], []Line{{true, "tries to catch up again in 1m0s: " + b.status().LastError}})
+		want(t, "the log", b.lines[1:], []Line{{true, "will try to catch up again in 1m0s: " + b.status().LastError}})
 		recovery(b)
 		b.run(tick)
 		want(t, "CutOff after the "+name, b.file.CutOff, 0)
@@ -280,13 +280,13 @@ func TestMaintenanceDoesNotExcuseARemovedKey(t *testing.T) {
 }
 
 func TestWaitForATurnIsLoggedAgainAfterAFailure(t *testing.T) {
-	const waits = "waits for its turn: a has the turn"
+	const waits = "waiting for its turn: a has the turn"
 	b := newBench(t, installedState(1))
 	b.Learn(b.now, recordOf(2))
 	for range 2 {
 		b.peers["a"].Status.Marked = true
 		b.run(time.Minute)
-		want(t, "the log", b.lines[len(b.lines)-1], Line{false, "is behind, and " + waits})
+		want(t, "the log", b.lines[len(b.lines)-1], Line{false, "is behind and is " + waits})
 		want(t, "LastError", b.status().LastError, waits)
 		b.peers["a"].Status.Marked = false
 		b.playScript("exit status 1")
@@ -305,7 +305,7 @@ func TestFailureOfACatchUpReplacesItsWait(t *testing.T) {
 }
 
 func TestCatchUpWaitsOnlyWhileTheRecordMayDoHarm(t *testing.T) {
-	const failing, dead = "v1" + detailFailing, "v1 has been down here, and serves on no other server"
+	const failing, dead = "v1" + detailFailing, "v1 has been down here and is not serving on any other server"
 	for name, c := range map[string]struct {
 		server Server
 		isDown bool
@@ -319,7 +319,7 @@ func TestCatchUpWaitsOnlyWhileTheRecordMayDoHarm(t *testing.T) {
 		"repaired":                     {Server{wantedWasDown: true}, false, tally{}, dead},
 		"repaired, down again":         {Server{wantedWasDown: true}, true, tally{failingWanted: 1}, ""},
 		"repaired by a rollback, down": {Server{wantedWasDown: true, rollback: "v0"}, true, tally{}, dead},
-		"record has failed here":       {Server{failedVersion: "v1", state: State{Installed: releaseOf(2).Stamp}}, false, tally{}, "v1 has failed to install on this server"},
+		"record has failed here":       {Server{failedVersion: "v1", state: State{Installed: releaseOf(2).Stamp}}, false, tally{}, "v1 failed to install on this server"},
 		"catch-up has failed here":     {Server{failedVersion: "v1"}, false, tally{}, ""},
 	} {
 		c.server.state.Record, c.others.replied = recordOf(1), 2

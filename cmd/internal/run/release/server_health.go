@@ -79,7 +79,7 @@ func (t *trial) judge(now time.Time, c Check, p Plan) Result {
 		return Result{Detail: cmp.Or(c.Problem, "its check"), Cause: cause}
 	case t.hasLapsed:
 		cause.BrokeLate = true
-		return Result{Outcome: Unhealthy, Detail: cmp.Or(c.Problem, "its check has failed") + DetailHadPassed, Cause: cause}
+		return Result{Outcome: Unhealthy, Detail: cmp.Or(c.Problem, "its check failed") + DetailHadPassed, Cause: cause}
 	}
 	return Result{Outcome: Unhealthy, Detail: cmp.Or(c.Problem, "its check has not passed since the script ended"), Cause: cause}
 }

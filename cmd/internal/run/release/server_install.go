@@ -171,7 +171,7 @@ func (s *Server) Undo(now time.Time, r Release) *Result {
 func (s *Server) begin(now time.Time, j *job) *Result {
 	switch {
 	case !j.release.Stamp.IsPlausible(now):
-		return &Result{Outcome: Skipped, Detail: "the release is 100 years ahead of its clock"}
+		return &Result{Outcome: Skipped, Detail: "the release is dated 100 years ahead of this server's clock"}
 	case s.highest(now).After(j.release.Stamp):
 		return &Result{Outcome: Superseded, Detail: detailSuperseded}
 	case s.job != nil:
@@ -360,12 +360,12 @@ func (s *Server) runScript(now time.Time) {
 	j.enter(now, running)
 	switch {
 	case j.kind == catchingUp:
-		s.log("catches up with %s", script.Version)
+		s.log("is catching up to %s", script.Version)
 	case j.installsRecord():
-		s.log("reverts to %s", script.Version)
+		s.log("is reverting to %s", script.Version)
 	default:
 		s.lastError, s.peers.failedOn = "", "" // they are about an earlier release
-		s.log("installs %s", script.Version)
+		s.log("is installing %s", script.Version)
 	}
 }
 
@@ -402,7 +402,7 @@ func (s *Server) succeed(now time.Time) {
 	// A held server must not serve if the next release was committed during its install.
 	s.state.Held = s.state.Held && s.state.isBehind()
 	s.catchUp.reset()
-	s.log("has installed %s", j.target.Version)
+	s.log("installed %s", j.target.Version)
 	switch {
 	case j.isReverting:
 		j.result.Revert = OK
@@ -434,7 +434,7 @@ func (s *Server) fail(now time.Time, failure Result) {
 		// load. A revert would bring back the outage. The server stays Unfinished, so it later
 		// tries to catch up.
 		j.result = failure
-		j.result.Detail += "; not reverted: it was down before"
+		j.result.Detail += "; not reverted: it was already down"
 	case j.kind == releasing:
 		j.result, j.isReverting = failure, true
 		j.enter(now, draining)
@@ -462,7 +462,7 @@ func (s *Server) concludeFailure(now time.Time) {
 func (s *Server) giveUp(now time.Time, why Result) {
 	j := s.job
 	if j.isReverting {
-		s.warn("has not reverted: %s", why.Detail)
+		s.warn("did not revert: %s", why.Detail)
 		j.result.Detail += "; not reverted: " + why.Detail
 		j.result.Cause = j.result.Cause.followedBy(why.Cause)
 		s.concludeFailure(now)
@@ -497,7 +497,7 @@ func (s *Server) end(now time.Time) {
 // noteTurnWait keeps the reason why j has got no turn, and logs the first one of each release.
 func (s *Server) noteTurnWait(now time.Time, j *job) {
 	if s.turnWait.release != j.release.Stamp {
-		s.log("is asked for %s, and %s%s", j.release.Version, waitsForTurnBecause, j.result.Detail)
+		s.log("was asked to install %s and is %s%s", j.release.Version, waitsForTurnBecause, j.result.Detail)
 	}
 	s.turnWait = turnWait{j.release.Stamp, j.result.Detail, now}
 }

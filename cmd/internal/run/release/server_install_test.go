@@ -29,7 +29,7 @@ func TestInstallTakesItsSteps(t *testing.T) {
 	want(t, "Behind while checking", b.status().Behind, false)
 	want(t, "the trial", b.wantResult(Result{Outcome: OK}), 4*sec+tick)
 	want(t, "the file", b.file, State{Record: recordOf(1), Version: "v2", Installed: releaseOf(2).Stamp, Uncommitted: Uncommitted{"v2"}})
-	want(t, "the log", b.lines, []Line{{false, "installs v2"}, {false, "has installed v2"}})
+	want(t, "the log", b.lines, []Line{{false, "is installing v2"}, {false, "installed v2"}})
 }
 
 func TestFailedInstallReverts(t *testing.T) {
@@ -47,7 +47,7 @@ func TestFailedInstallReverts(t *testing.T) {
 	reverted.Uncommitted.add("v2")
 	want(t, "the file", b.file, reverted)
 	want(t, "LastError", b.status().LastError, "v2: exit status 1")
-	want(t, "the log", b.lines[1:3], []Line{{true, "failed to install v2: exit status 1"}, {false, "reverts to v1"}})
+	want(t, "the log", b.lines[1:3], []Line{{true, "failed to install v2: exit status 1"}, {false, "is reverting to v1"}})
 	want(t, "an earlier start", b.Start(b.now, releaseOf(2)).Outcome, Superseded)
 	b.Learn(b.now, recordOf(3))
 	b.playScript("")
@@ -92,7 +92,7 @@ func TestFirstReleaseHasNothingToRevertTo(t *testing.T) {
 	b.Start(b.now, releaseOf(1))
 	b.playScript("exit status 1")
 	b.wantResult(Result{Outcome: Failed, Detail: "exit status 1; not reverted: no earlier release was committed"})
-	want(t, "the log", b.lines[2], Line{true, "has not reverted: no earlier release was committed"})
+	want(t, "the log", b.lines[2], Line{true, "did not revert: no earlier release was committed"})
 	b.run(sec)
 	want(t, "the file", b.file, State{Version: Unfinished, Uncommitted: Uncommitted{"v1"}})
 	b.Undo(b.now, releaseOf(1))
@@ -169,7 +169,7 @@ func TestDoubtDoesNotTakeOutTheOnlyServerThatWorks(t *testing.T) {
 	b.playScript("")
 	b.isBroken, b.host.OtherCause = false, "repaired"
 	b.run(10 * time.Minute)
-	want(t, "the results", b.finished, []Result{{Outcome: Unknown, Detail: "repaired; not reverted: it was down before", Cause: FullCause{Overtaken: true}, WasDown: true}})
+	want(t, "the results", b.finished, []Result{{Outcome: Unknown, Detail: "repaired; not reverted: it was already down", Cause: FullCause{Overtaken: true}, WasDown: true}})
 	want(t, "the scripts", b.scripts, []string{"v2"})
 	want(t, "the health", b.status().Health, Serving)
 }

@@ -57,10 +57,10 @@ func TestLeaseEndsOnlyWithoutAReasonToStay(t *testing.T) {
 		"wanted is down":           {ForLease, func(b *bench) { *b.peers["a"].Status = Status{Health: Down, Version: "v1"} }, false, "v1" + detailFailing},
 		"last server": {ForLease, func(b *bench) {
 			b.Record().MinUp, b.peers["a"].Status.Health, b.peers["b"].Status.Health = 0, Down, Down
-		}, false, "too few other servers serve (0; want 1)"},
+		}, false, "too few other servers are serving (0; want 1)"},
 		"missed commit":               {purpose: ForLease, then: func(b *bench) { b.peers["a"] = Reply{Status: &Status{Wanted: releaseOf(2).Stamp}, Record: recordOf(2)} }},
 		"missed notices":              {purpose: ForLease, then: func(b *bench) { b.peers["a"].Status.Running = new(noticeOf(2, ForLease)) }},
-		"failed revert":               {ForLease, func(b *bench) { b.peers["a"].Status.FailedVersion = "v1" }, false, "v1 has failed to install on a"},
+		"failed revert":               {ForLease, func(b *bench) { b.peers["a"].Status.FailedVersion = "v1" }, false, "v1 failed to install on a"},
 		"other failure":               {purpose: ForLease, then: func(b *bench) { b.peers["a"].Status.FailedVersion = "v2" }, returns: true},
 		"all have it":                 {purpose: ForLease, then: allHave(func(*bench) {})},
 		"all but one in maintenance":  {purpose: ForLease, then: allHave(func(b *bench) { *b.peers["a"].Status = Status{Health: Maintenance} }), returns: true},
@@ -72,7 +72,7 @@ func TestLeaseEndsOnlyWithoutAReasonToStay(t *testing.T) {
 		}), returns: true},
 		"failed revert, while it is down": {purpose: ForLease, then: func(b *bench) { b.isBroken, b.peers["a"].Status.FailedVersion = true, "v1" }, returns: true},
 		"all have it after a stop":        {purpose: ForLease, then: allHave(func(b *bench) { b.StopReleases(b.now, 2, "stopped") }), returns: true},
-		"down and cut off":                {ForLease, func(b *bench) { b.isBroken, b.peers = true, map[string]Reply{"a": {}, "b": {}} }, false, "no other server has replied, and one may have the commit"},
+		"down and cut off":                {ForLease, func(b *bench) { b.isBroken, b.peers = true, map[string]Reply{"a": {}, "b": {}} }, false, "no other server has replied, and one of them may have the commit"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, installedState(1))
@@ -188,9 +188,9 @@ func TestRepairedServerReturnsOnlyToAVersionThatServes(t *testing.T) {
 	b.peers["a"].Status.Version, b.peers["a"].Status.Unsteady = "v1", true
 	b.Start(b.now, releaseOf(3))
 	b.playScript("exit status 1")
-	b.wantResult(Result{Outcome: Failed, Detail: "exit status 1; not reverted: it was down before", WasDown: true})
+	b.wantResult(Result{Outcome: Failed, Detail: "exit status 1; not reverted: it was already down", WasDown: true})
 	b.run(time.Hour)
-	want(t, "the wait", b.status().LastError, waitsForTurnBecause+"v1 has been down here, and serves on no other server")
+	want(t, "the wait", b.status().LastError, waitsForTurnBecause+"v1 has been down here and is not serving on any other server")
 	b.peers["a"].Status.Unsteady = false
 	b.awaitScript()
 }
@@ -271,7 +271,7 @@ func TestUndoSparesAServerOnWhichTheWantedVersionWasDown(t *testing.T) {
 	b.run(time.Minute)
 	b.install(2, ForRollback)
 	b.Undo(b.now, releaseOf(2))
-	b.wantResult(Result{Outcome: Skipped, Detail: "it was down before"})
+	b.wantResult(Result{Outcome: Skipped, Detail: "it was already down"})
 }
 
 func TestNoticeFromAnotherServerKeepsItsAge(t *testing.T) {

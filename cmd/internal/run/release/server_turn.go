@@ -83,10 +83,10 @@ func (t tally) isWantedFailing() bool { return t.failingWanted >= max(1, t.servi
 // tooFew returns the result of a server that has no turn because too few others serve.
 func (t tally) tooFew(want int) Result {
 	if len(t.silent) == 0 {
-		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers serve (%d; want %d)", t.serving, want)}
+		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers are serving (%d; want %d)", t.serving, want)}
 	}
 	// A firewall between the servers is as likely as an outage.
-	detail := fmt.Sprintf("no reply from %s, so too few other servers are known to serve (%d; want %d)", ListNames(t.silent), t.serving, want)
+	detail := fmt.Sprintf("no reply from %s, so too few other servers are known to be serving (%d; want %d)", ListNames(t.silent), t.serving, want)
 	return Result{Outcome: Busy, Detail: detail, Unanswered: true}
 }
 
@@ -106,7 +106,7 @@ func (w turnWait) text(now time.Time) string {
 	return waitsForTurnBecause + w.why
 }
 
-const waitsForTurnBecause = "waits for its turn: "
+const waitsForTurnBecause = "waiting for its turn: "
 
 // askForTurn begins the job j. A server that does not serve takes nothing out, so it needs no mark:
 // ten new hosts install concurrently. It still asks, to learn of higher stamps.
@@ -149,7 +149,7 @@ func (s *Server) awaitTurn(now time.Time) {
 		// A missing reply may have a mark, or a later record.
 	case j.kind == undoing && s.seemsDeadHere(others):
 		// The command has lost the outcome, and with it that the release has repaired this server.
-		s.giveUp(now, Result{Outcome: Skipped, Detail: "it was down before"})
+		s.giveUp(now, Result{Outcome: Skipped, Detail: "it was already down"})
 	case j.kind == catchingUp && s.isEverywhere(now, others):
 		s.state.Leased = false
 		s.log("keeps %s, which is not committed, because all servers have it", s.state.Version)

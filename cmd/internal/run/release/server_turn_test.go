@@ -9,10 +9,10 @@ import (
 func TestTurnDependsOnTheOtherServers(t *testing.T) {
 	serving, marked := &Status{Health: Serving}, &Status{Health: Serving, Marked: true}
 	tooFew := func(have, want int) Result {
-		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers serve (%d; want %d)", have, want)}
+		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers are serving (%d; want %d)", have, want)}
 	}
 	noReply := func(from string) Result {
-		return Result{Outcome: Busy, Detail: "no reply from " + from + ", so too few other servers are known to serve (0; want 1)", Unanswered: true}
+		return Result{Outcome: Busy, Detail: "no reply from " + from + ", so too few other servers are known to be serving (0; want 1)", Unanswered: true}
 	}
 	for name, c := range map[string]struct {
 		a, b         *Status
@@ -81,7 +81,7 @@ func TestOldReplyGivesNoTurn(t *testing.T) {
 	b.Start(b.now, releaseOf(2))
 	b.run(tick)
 	b.now = b.now.Add(replyAgeMax)
-	b.wantResult(Result{Outcome: Busy, Detail: "too few other servers serve (0; want 1)"})
+	b.wantResult(Result{Outcome: Busy, Detail: "too few other servers are serving (0; want 1)"})
 }
 
 func TestOldFailureDoesNotWaiveTheTurn(t *testing.T) {
@@ -150,8 +150,8 @@ func TestWaitOfACommandIsShownAndLoggedOnce(t *testing.T) {
 		b.Start(b.now, releaseOf(2))
 		b.wantResult(Result{Outcome: Busy, Detail: "a has the turn"})
 	}
-	want(t, "the log", b.lines, []Line{{false, "is asked for v2, and waits for its turn: a has the turn"}})
-	want(t, "LastError", b.status().LastError, "waits for its turn: a has the turn")
+	want(t, "the log", b.lines, []Line{{false, "was asked to install v2 and is waiting for its turn: a has the turn"}})
+	want(t, "LastError", b.status().LastError, "waiting for its turn: a has the turn")
 	b.run(time.Minute)
 	want(t, "LastError after the command has gone", b.status().LastError, "")
 }
@@ -200,7 +200,7 @@ func TestTurnEndsTheWaitAndTheNextReleaseLogsItsOwn(t *testing.T) {
 		b.peers["a"].Status.Marked, b.lines, b.asked = true, nil, nil
 		b.Start(b.now, r)
 		b.wantResult(Result{Outcome: Busy, Detail: "a has the turn"})
-		want(t, "the log", b.lines, []Line{{false, "is asked for " + r.Version + ", and waits for its turn: a has the turn"}})
+		want(t, "the log", b.lines, []Line{{false, "was asked to install " + r.Version + " and is waiting for its turn: a has the turn"}})
 		want(t, "the record in the question", b.asked[0].Have, releaseOf(1).Stamp)
 		b.peers["a"].Status.Marked = false
 		b.Start(b.now, r)

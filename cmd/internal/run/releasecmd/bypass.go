@@ -40,7 +40,7 @@ func (b *bypass) check(ctx context.Context, server string, balancers []string, i
 				b.taken.Delete(name)
 				return
 			}
-			b.note("warning: requests may have failed, because " + subject + " has passed the load balancer " + name +
+			b.note("warning: requests may have failed, because " + subject + " bypassed the load balancer " + name +
 				", which could not confirm drains: " + refusal.Detail)
 		})
 	}

@@ -41,11 +41,11 @@ func (i intent) describeChange() string {
 	}
 	switch {
 	case i.isCanary:
-		return fmt.Sprintf("install %s only on %s, and commit nothing.", i.version, release.ListNames(i.servers))
+		return fmt.Sprintf("install %s only on %s, without committing it.", i.version, release.ListNames(i.servers))
 	case i.isRollback && i.wanted == i.version:
-		return fmt.Sprintf("finish the rollback to %s on %s. It is committed, and nothing undoes it.", i.version, servers)
+		return fmt.Sprintf("finish the rollback to %s on %s. It is committed and will not be undone.", i.version, servers)
 	case i.isRollback:
-		return fmt.Sprintf("roll back from %s to %s on %s. A rollback is committed at its first good server; after that, nothing undoes it.",
+		return fmt.Sprintf("roll back from %s to %s on %s. A rollback is committed at its first good server, and will not be undone after that.",
 			i.wanted, i.version, servers)
 	case i.wanted == "" || i.wanted == i.version:
 		return fmt.Sprintf("install %s on %s.", i.version, servers)
@@ -84,7 +84,7 @@ func (i intent) describeDrains(balancers []string) string {
 	case len(balancers) == 0:
 		return none + "none has the tag " + servicetag.Name(i.service).ListsKey() + "."
 	case i.isRollback:
-		return "servers drain as usual, but no load balancer will confirm that: a rollback does not wait for " + names + "."
+		return "servers will drain as usual, but no load balancer will confirm it: a rollback does not wait for " + names + "."
 	case len(exempt) == len(i.servers):
 		return none + "no server waits for " + names + ": " + release.ListNames(exempt) + "."
 	case len(exempt) > 0:

@@ -11,7 +11,7 @@ import (
 	"serf/sim/testutil"
 )
 
-const nothingUndoes = " A rollback is committed at its first good server; after that, nothing undoes it."
+const nothingUndoes = " A rollback is committed at its first good server, and will not be undone after that."
 
 // wantPlan checks the plan of a dry run, and then of the release itself.
 func wantPlan(s *runtest.ReleaseSite, c *runtest.ReleaseTrial, want ...string) {
@@ -61,8 +61,8 @@ func TestPlanSaysWhatChanges(t *testing.T) {
 		wantPlan(s, s.Release("v1"), "install v1 on 2 servers. All of them have v1"+newName, noTag)
 		canary := s.Release("v2")
 		canary.Canaries = []string{"n1"}
-		wantPlan(s, canary, "install v2 only on n1, and commit nothing.", noTag)
-		wantPlan(s, canary, "install v2 only on n1, and commit nothing.", noTag) // with the published build
+		wantPlan(s, canary, "install v2 only on n1, without committing it.", noTag)
+		wantPlan(s, canary, "install v2 only on n1, without committing it.", noTag) // with the published build
 		wantPlan(s, s.Release("v2"), "replace v1 with v2 on 2 servers.", noTag)
 		wantPlan(s, s.Release("v1"), "roll back from v2 to v1 on 2 servers."+nothingUndoes, noTag)
 		wantPlan(s, s.Release("v2"), "replace v1 with v2 on 2 servers.", noTag) // a second try
@@ -87,12 +87,12 @@ func TestPlanNamesWhoConfirmsDrains(t *testing.T) {
 		s.Crash(3)
 		s.Pass(time.Minute)
 		wantPlan(s, s.Release("v1"), "roll back from v4 to v1 on 2 servers."+nothingUndoes,
-			"servers drain as usual, but no load balancer will confirm that: a rollback does not wait for n2, n3.")
+			"servers will drain as usual, but no load balancer will confirm it: a rollback does not wait for n2, n3.")
 	})
 }
 
 func TestRollbackWarnsOfEachBalancerThatItPasses(t *testing.T) {
-	const passed = "warning: requests may have failed, because the rollback has passed the load balancer "
+	const passed = "warning: requests may have failed, because the rollback bypassed the load balancer "
 	const cannotReload = passed + "n2, which could not confirm drains: cannot reload"
 	for name, c := range map[string]struct {
 		version string

@@ -69,7 +69,7 @@ func TestServersThatAreDownInstallTogether(t *testing.T) {
 		s.Release("v1").Want(0, "n0 ok", "n1 ok", "n2 ok")
 		s.Change(func() { s.Servers[0].Broken, s.Servers[1].Broken, s.Servers[2].Broken = "v1", "v1", "v1" })
 		s.Pass(20 * time.Second)
-		s.Release("v1").Want(2, "n0 unhealthy: check http: status 503; not reverted: it was down before", "n1 skipped", "n2 skipped")
+		s.Release("v1").Want(2, "n0 unhealthy: check http: status 503; not reverted: it was already down", "n1 skipped", "n2 skipped")
 		c := s.Release("v2")
 		c.HealthyFor = time.Minute
 		time.AfterFunc(10*time.Second, func() { s.WantVersions("v2", "v2", "v2") })

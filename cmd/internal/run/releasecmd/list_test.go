@@ -93,7 +93,7 @@ func TestStopCoversTheLatestReleaseOfAnyServer(t *testing.T) {
 		stop.StopScripts = true
 		reportStatuses(stop, release.Status{Highest: stampAt(1)}, release.Status{Highest: stampAt(ahead)}, release.Status{})
 		testutil.WantEqual(s.T, "the exit status", stop.Perform(s.T.Context()).ExitStatus, 0)
-		testutil.WantEqual(s.T, "the notes", stop.Notes, []string{"No server has reported a release in progress"})
+		testutil.WantEqual(s.T, "the notes", stop.Notes, []string{"No server reported a release in progress"})
 		for _, h := range s.Hosts {
 			status := s.Send(h.Name, wire.NewQuestion("http", release.Question{Server: h.Name, PassAgeMax: release.AnyAge})).Status
 			testutil.WantEqual(s.T, "the stop on "+h.Name, status.Stopped, stampAt(ahead+1))
@@ -114,7 +114,7 @@ func TestStopAfterTheCommitIsReportedAsTooLate(t *testing.T) {
 			return pass(q)
 		}
 		testutil.WantEqual(s.T, "the summary", stop.Perform(s.T.Context()), releasecmd.Summary{
-			ExitStatus: 2, Servers: 1, Problem: "the stop has come too late: the release of v5 by bob is committed",
+			ExitStatus: 2, Servers: 1, Problem: "too late to stop: the release of v5 by bob is committed",
 		})
 	})
 }

@@ -38,7 +38,7 @@ func TestUndoOmitsAServerThatTheReleaseHasRepaired(t *testing.T) {
 		s.Pass(2 * time.Second)
 		c := s.Release("v2")
 		testutil.WantEqual(s.T, "the summary", c.Perform(s.T.Context()), releasecmd.Summary{
-			ExitStatus: 2, Problem: "the install has failed on n2", Servers: 3, Installed: []string{"n1"}, IsLeased: true,
+			ExitStatus: 2, Problem: "the install failed on n2", Servers: 3, Installed: []string{"n1"}, IsLeased: true,
 		})
 		c.WantResults("n0 failed: undone: reverted to v1", "n1 ok", "n2 unhealthy: check http: status 503; reverted to v1")
 		wantCauses(c, wire.Cause{Reverted: true}, wire.Cause{}, wire.Cause{Reverted: true})
@@ -90,7 +90,7 @@ func TestReleaseYieldsToALaterOneWithoutAnUndo(t *testing.T) {
 			}
 		}
 		testutil.WantEqual(s.T, "the summary", c.Perform(s.T.Context()), releasecmd.Summary{
-			ExitStatus: 2, Problem: "a later release has begun", Servers: 2, Installed: []string{"n0"}, Cause: wire.Cause{Superseded: true},
+			ExitStatus: 2, Problem: "a later release has started", Servers: 2, Installed: []string{"n0"}, Cause: wire.Cause{Superseded: true},
 		})
 	})
 }
@@ -118,7 +118,7 @@ func TestResultDescribesTheScriptAndNotItsRevert(t *testing.T) {
 		testutil.WantEqual(s.T, "the bytes of both outputs", r.Omitted+int64(len(r.Output)), 12)
 		testutil.WantEqual(s.T, "the signers", []string{r.Signer, c.Results["n1"].Signer}, []string{"alice", "alice"})
 		testutil.WantEqual(s.T, "whether both name one run", r.Run != "" && r.Run == c.Results["n1"].Run, true)
-		for text, want := range map[string]journal.Level{"installs v2": journal.Info, "failed to install v2": journal.Warn} {
+		for text, want := range map[string]journal.Level{"is installing v2": journal.Info, "failed to install v2": journal.Warn} {
 			logs := func(l journal.Line) bool { return l.Level == want && strings.Contains(l.Body(), "this server "+text) }
 			testutil.WantEqual(s.T, "whether the log has "+text, slices.ContainsFunc(h.Log.Tail(), logs), true)
 		}
@@ -155,7 +155,7 @@ func TestRelapseKeepsTheDetailsOfTheScript(t *testing.T) {
 		c := s.Release("v1")
 		c.Follow, c.HealthyFor = true, 0
 		c.OnResult = func(runcmd.Result) { s.Change(func() { s.Servers[0].Broken = "v1" }) }
-		testutil.WantEqual(s.T, "the problem", c.Perform(s.T.Context()).Problem, "n0 no longer serves the release")
+		testutil.WantEqual(s.T, "the problem", c.Perform(s.T.Context()).Problem, "n0 is no longer serving the release")
 		r := c.Results["n0"]
 		testutil.WantEqual(s.T, "the result", r, runcmd.Result{
 			Run: r.Run, Member: "n0", Outcome: wire.Unhealthy, Detail: r.Detail, Cause: wire.Cause{BrokeLate: true},

@@ -54,10 +54,12 @@ func TestCancelledReleaseReportsOnlyAScriptThatRuns(t *testing.T) {
 func TestServerWithoutAReplyIsNotCalledDown(t *testing.T) {
 	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
 		s.Servers[0].Block()
-		const why = "no reply from n1, so too few other servers are known to serve (0; want 1)"
+		const why = "no reply from n1, so too few other servers are known to be serving (0; want 1)"
 		c := s.Release("v1")
 		c.Timeout = 30 * time.Second
-		time.AfterFunc(20*time.Second, func() { testutil.WantEqual(s.T, "the list", s.Overview().Servers[0].Error, "waits for its turn: "+why) })
+		time.AfterFunc(20*time.Second, func() {
+			testutil.WantEqual(s.T, "the list", s.Overview().Servers[0].Error, "waiting for its turn: "+why)
+		})
 		testutil.WantEqual(s.T, "the exit status", c.Perform(s.T.Context()).ExitStatus, 1)
 		testutil.WantEqual(s.T, "the notes", c.Notes, []string{"n0: after 10 s, still waiting for its turn: " + why})
 		testutil.WantEqual(s.T, "the detail has the reason", strings.HasSuffix(c.Results["n0"].Detail, why), true)
@@ -103,7 +105,7 @@ func TestDryRunFailsOnlyIfTheReleaseWould(t *testing.T) {
 		"key of the record is gone": {2, func(s *runtest.ReleaseSite) {
 			s.Alice = sshsigtest.NewKey()
 			s.Allow("alice " + s.Alice.Line())
-		}, "", "it could not revert: record of v1: key is not allowed"},
+		}, "", "it would not be able to revert: record of v1: key is not allowed"},
 	} {
 		runtest.InReleaseSite(t, c.servers, func(s *runtest.ReleaseSite) {
 			testutil.WantEqual(s.T, name+": the first release", s.Release("v1").Perform(s.T.Context()).ExitStatus, 0)

@@ -50,7 +50,7 @@ func TestFailedReleaseShowsItsOutputAndIsUndone(t *testing.T) {
 		testutil.Require(s.T, errors.Join(os.Remove(s.Servers[1].Path), os.Mkdir(s.Servers[1].Path, 0o700)))
 		c = s.Release("v2")
 		summary, _ := releasecmd.Release{Command: c.Command}.Run(s.T.Context())
-		testutil.WantEqual(s.T, "the summary", summary, releasecmd.Summary{ExitStatus: 2, Problem: "the install has not started on n1", Servers: 2, IsLeased: true})
+		testutil.WantEqual(s.T, "the summary", summary, releasecmd.Summary{ExitStatus: 2, Problem: "the install did not start on n1", Servers: 2, IsLeased: true})
 		testutil.WantEqual(s.T, "the detail", c.Results["n0"].Detail, "undone: reverted to v1")
 		testutil.WantEqual(s.T, "the detail", c.Results["n1"].Detail[:26], "cannot write release_file:")
 	})
@@ -84,7 +84,7 @@ func TestTimeoutDuringADrainIsNamed(t *testing.T) {
 	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
 		c := s.Release("v1")
 		c.Drain, c.Timeout = time.Minute, 10*time.Second
-		c.Want(1, "n0 skipped: the script has not started within -timeout=10s", "n1 skipped")
+		c.Want(1, "n0 skipped: the script did not start within -timeout=10s", "n1 skipped")
 	})
 }
 
@@ -145,16 +145,16 @@ func TestServerInMaintenanceReportsARejectedKey(t *testing.T) {
 			testutil.WantEqual(s.T, name+": KeyRejected", c.Results["n2"].KeyRejected, tt.keyRejected)
 
 			testutil.WriteFile(s.T, path, `alice namespaces="serf:release:http" `+s.Alice.Line())
-			s.Release("v2").Want(0, "n0 ok", "n1 ok", "n2 skipped: in maintenance; it installs before it serves again")
+			s.Release("v2").Want(0, "n0 ok", "n1 ok", "n2 skipped: in maintenance; it will install before serving again")
 		})
 	}
 }
 
 func TestServerThatCannotInstallSaysWhy(t *testing.T) {
 	for outcome, status := range map[string]check.Status{
-		"n0 unsupported: no check of http":                          {Name: "other", Up: true},
-		"n0 unsupported: check http: paused until port_http is set": {Name: "http", Paused: true, Reason: "paused until port_http is set"},
-		"n0 busy: no turn within -timeout: it is drained: serf run": {Name: "http", Up: true, Drain: "serf run"},
+		"n0 unsupported: no check for http":                                      {Name: "other", Up: true},
+		"n0 unsupported: check http: paused until port_http is set":              {Name: "http", Paused: true, Reason: "paused until port_http is set"},
+		"n0 busy: did not get its turn within -timeout: it is drained: serf run": {Name: "http", Up: true, Drain: "serf run"},
 	} {
 		runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
 			s.Change(func() { s.Servers[0].Fixed = []check.Status{status} })

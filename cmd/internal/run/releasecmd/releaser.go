@@ -210,9 +210,9 @@ func (r *releaser) reportPreflight(server string, answer *wire.Reply) release.Re
 	if !r.options.DryRun || !isSelected || answer.Signer == "" {
 		return release.Result{}
 	}
-	p := cmp.Or(answer.Preflight, &wire.Preflight{Warnings: []string{"it has not reported its tests"}})
+	p := cmp.Or(answer.Preflight, &wire.Preflight{Warnings: []string{"it did not report its test results"}})
 	if p.IsPending {
-		p.Warnings = []string{"its tests have not ended, as with a hung disk"}
+		p.Warnings = []string{"its tests did not finish, possibly because of a hung disk"}
 	}
 	obstacle := release.Result{Outcome: release.Skipped, Detail: p.Obstacle, Cause: p.ObstacleCause, Unanswered: p.HasNoTurn}
 	if p.Obstacle == "" && !r.intent.goesBack(server) {
@@ -295,9 +295,9 @@ func (r *releaser) conclude(ctx context.Context, s release.Start, began time.Tim
 	hasTimedOut := lacksOutcome(last) && (hasExpired || isScriptLate)
 	switch limit := "-timeout=" + runhost.FormatDuration(r.options.Timeout); {
 	case hasTimedOut:
-		result.Detail, result.Cause = "no outcome within "+limit+"; the install may go on", wire.FullCause{}
+		result.Detail, result.Cause = "no outcome within "+limit+"; the install may still be running", wire.FullCause{}
 	case result.Outcome == release.Skipped && hasExpired:
-		result.Detail, result.Cause = "the script has not started within "+limit, refusal.Cause
+		result.Detail, result.Cause = "the script did not start within "+limit, refusal.Cause
 		if refusal.Detail != "" {
 			result.Detail += ": " + refusal.Detail
 		}

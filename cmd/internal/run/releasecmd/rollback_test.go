@@ -46,7 +46,7 @@ func TestStopOfACommittedRollbackComesTooLate(t *testing.T) {
 		testutil.WantEqual(s.T, "Committed", c.Perform(s.T.Context()).Committed, true)
 		summary := <-stopped
 		testutil.WantEqual(s.T, "the end of the stop", []any{summary.ExitStatus, summary.Problem},
-			[]any{2, "the stop has come too late: the release of v1 by alice is committed, and the servers finish it by themselves"})
+			[]any{2, "too late to stop: the release of v1 by alice is committed, and the servers will finish it automatically"})
 		s.Pass(time.Minute)
 		s.WantVersions("v1", "v1", "v1")
 	})
@@ -104,7 +104,7 @@ func TestOverviewSaysWhenALeaseEnds(t *testing.T) {
 		s.CancelAfterFirst("v3")
 		s.Pass(20 * time.Second)
 		testutil.WantEqual(s.T, "the outlook", s.Overview().Outlook,
-			map[string]string{"v3": "v3 is not committed: in 40 s, n0 will begin to return to v2, one server at a time."})
+			map[string]string{"v3": "v3 is not committed: in 40 s, n0 will start reverting to v2, one server at a time."})
 		stop := s.Release("")
 		stop.StopScripts = true
 		stop.Perform(s.T.Context())

@@ -49,7 +49,7 @@ func (r Release) stopInstalls(ctx context.Context, session runcmd.Session, outpu
 	}
 	switch {
 	case err != nil || summary.Servers == 0 || output.count(wire.Outcome.Succeeded) < summary.Servers:
-		summary.Problem = "not all servers have confirmed the stop"
+		summary.Problem = "not all servers confirmed the stop"
 	case summary.Problem == "":
 		summary.ExitStatus = release.ExitOK
 	}
@@ -101,7 +101,7 @@ func (s siteStatus) highestMillis(now time.Time) (millis int64) {
 func (r Release) confirmStop(ctx context.Context, before siteStatus, output *releaseOutput, summary *Summary) (after siteStatus) {
 	stopped := before.running(time.Now())
 	if stopped == nil {
-		output.note("No server has reported a release in progress")
+		output.note("No server reported a release in progress")
 		// Servers may still have the version of a command that has just ended.
 		after = r.askBriefly(ctx)
 		outlook := after.overview(time.Now()).Outlook
@@ -117,9 +117,9 @@ func (r Release) confirmStop(ctx context.Context, before siteStatus, output *rel
 		hasReacted := len(after.statuses) > 0 && (current == nil || current.Stamp != stopped.Stamp || current.HasFailed)
 		switch {
 		case after.wanted() == stopped.Stamp:
-			summary.Problem = "the stop has come too late: " + what + " is committed"
+			summary.Problem = "too late to stop: " + what + " is committed"
 			if stopped.GoesOn {
-				summary.Problem += ", and the servers finish it by themselves"
+				summary.Problem += ", and the servers will finish it automatically"
 			}
 			summary.Installed = after.names(func(s *release.Status) bool { return s.Installed == stopped.Stamp })
 			output.note("warning: " + summary.Problem)
@@ -127,10 +127,10 @@ func (r Release) confirmStop(ctx context.Context, before siteStatus, output *rel
 		case hasReacted:
 			output.note("Stopped " + what)
 		case !time.Now().Before(deadline) || ctx.Err() != nil:
-			output.note(fmt.Sprintf("Stopped %s on the servers; its command has not reacted, and may have been killed", what))
+			output.note(fmt.Sprintf("Stopped %s on the servers; its command did not respond and may have been killed", what))
 			blocked := after.names(func(s *release.Status) bool { return s.Installed != s.Wanted && s.Obstacle() != "" })
 			if stopped.Purpose == release.ForLease && len(blocked) == 0 {
-				output.note("Without the command, the servers begin to undo it within a minute")
+				output.note("Without the command, the servers will start undoing it within a minute")
 			}
 		default:
 			wire.Pause(ctx, caller.BackoffMax, nil)

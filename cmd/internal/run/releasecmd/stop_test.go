@@ -41,8 +41,8 @@ func TestStopEndsARolloutBetweenTwoServers(t *testing.T) {
 			s.WantStarts("n0 http v1", "n0 http v1", "n0 http v2", "n1 http v1")
 			want := []string{"Stopped the release of v2 by alice"}
 			if isBlocked {
-				want[0] += " on the servers; its command has not reacted, and may have been killed"
-				want = append(want, "Without the command, the servers begin to undo it within a minute")
+				want[0] += " on the servers; its command did not respond and may have been killed"
+				want = append(want, "Without the command, the servers will start undoing it within a minute")
 			}
 			testutil.WantEqual(s.T, "the notes", stop.Notes, want)
 			s.Release("v3").Want(0, "n0 ok", "n1 ok")
@@ -64,9 +64,9 @@ func TestNoReturnIsForecastWithoutTheSigner(t *testing.T) {
 		}
 		c.Perform(s.T.Context())
 		testutil.WantList(s.T, "the notes", stop.Notes,
-			"Stopped the release of v2 by alice on the servers; its command has not reacted, and may have been killed")
+			"Stopped the release of v2 by alice on the servers; its command did not respond and may have been killed")
 		testutil.Want(s.T, "the outlook", s.Overview().Outlook["v2"],
-			"v2 is not committed: n0 cannot return to v1 while the signature of that version is rejected there.")
+			"v2 is not committed: n0 cannot revert to v1 while that version's signature is rejected there.")
 		s.Pass(10 * time.Minute)
 		s.WantVersions("v2", "v1")
 		s.Release("v1").Want(0, "n0 ok", "n1 ok")
@@ -110,8 +110,8 @@ func TestTimeoutEndsNoScriptButStopDoes(t *testing.T) {
 		s.Change(func() { s.Hosts[0].Duration = time.Hour })
 		c := s.Release("v2")
 		c.Timeout, c.HealthyFor = 10*time.Second, time.Hour
-		c.Want(2, "n0 unknown: no outcome within -timeout=10s; the install may go on; "+
-			"not undone: no turn within -timeout: another install is in progress", "n1 skipped")
+		c.Want(2, "n0 unknown: no outcome within -timeout=10s; the install may still be running; "+
+			"not undone: did not get its turn within -timeout: another install is in progress", "n1 skipped")
 
 		// An unsigned handler can have this name. It must not reach the install.
 		s.Change(func() {

@@ -19,7 +19,7 @@ import (
 const BytesMax = 4 << 20
 
 // ErrForeign reports a file that is not a release file.
-var ErrForeign = errors.New("it is not a release file; correct release_file, or delete the file if it is a damaged release file")
+var ErrForeign = errors.New("not a release file; fix the release_file setting, or delete the file if it is a damaged release file")
 
 // Check returns ErrForeign if path names a regular file with other content, or the error that keeps
 // it from reading such a file. What a crash leaves of a release file is not foreign.

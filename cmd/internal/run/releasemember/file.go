@@ -80,7 +80,7 @@ func openReleaseFile(path, node string, log *journal.Journal) *releaseFile {
 	}
 	if err := f.checkOurs(); err != nil {
 		f.damage.Store(new("cannot use release_file " + err.Error()))
-		log.Printf(journal.Err, runmember.Component, "Releases will fail on this server, which cannot use release_file %v", err)
+		log.Printf(journal.Err, runmember.Component, "Releases will fail on this server: cannot use release_file %v", err)
 		return f
 	}
 	var owner string
@@ -93,11 +93,11 @@ func openReleaseFile(path, node string, log *journal.Journal) *releaseFile {
 		// A new server has no file until it gets a record.
 	case err != nil:
 		f.damage.Store(new(fmt.Sprintf("cannot use release_file %q: %v", path, err)))
-		log.Printf(journal.Err, runmember.Component, "Ignoring release_file %q: %v; this server counts as new, and replaces the file when it gets a record", path, err)
+		log.Printf(journal.Err, runmember.Component, "Ignoring release_file %q: %v; this server is treated as new and will replace the file when it gets a record", path, err)
 	case owner != node:
 		// The image of a clone may have been taken at any moment, or without the installed files.
 		f.loaded = nil
-		log.Printf(journal.Info, runmember.Component, "Ignoring release_file %q of the member %q; this server counts as new", path, owner)
+		log.Printf(journal.Info, runmember.Component, "Ignoring release_file %q, which belongs to member %q; this server is treated as new", path, owner)
 	}
 	maps.Copy(f.states, f.loaded)
 	return f
@@ -195,7 +195,7 @@ func decodeReleaseFile(b []byte) (node string, _ map[string]release.State, _ err
 	err = json.Unmarshal(text, &content)
 	switch {
 	case content.Format > releaseFileFormat:
-		return "", nil, fmt.Errorf("a later version of serf has written it (format %d)", content.Format)
+		return "", nil, fmt.Errorf("it was written by a newer version of serf (format %d)", content.Format)
 	case err != nil:
 		return "", nil, fmt.Errorf("it is damaged: %w", err)
 	case content.Format != releaseFileFormat:
@@ -204,7 +204,7 @@ func decodeReleaseFile(b []byte) (node string, _ map[string]release.State, _ err
 	states := make(map[string]release.State)
 	for service, s := range content.Services {
 		if states[service], err = s.toState(service); err != nil {
-			return "", nil, fmt.Errorf("the service %.64q is damaged: %w", service, err)
+			return "", nil, fmt.Errorf("the entry for service %.64q is damaged: %w", service, err)
 		}
 	}
 	return content.Node, states, nil

@@ -59,7 +59,7 @@ func TestDamagedReleaseFileIsReportedAndIgnored(t *testing.T) {
 		"":                             "it is damaged",
 		good[:len(good)/2]:             "it is damaged",
 		"{}":                           "no format number",
-		`{"format": 2, "services": 1}`: "a later version of serf has written it (format 2)",
+		`{"format": 2, "services": 1}`: "it was written by a newer version of serf (format 2)",
 		strings.Replace(good, `"v1"`, `"v 1"`, 1):                "invalid version",
 		strings.Replace(good, `"digest": "`, `"digest": "00`, 1): "invalid stamp",
 		strings.Replace(good, `"http"`, `"db"`, 1):               "the record is for another service",
@@ -74,7 +74,7 @@ func TestDamagedReleaseFileIsReportedAndIgnored(t *testing.T) {
 }
 
 func TestForeignFileIsLeftAloneUntilItIsDeleted(t *testing.T) {
-	const content, remedy = `{"password": "secret"}`, "correct release_file, or delete the file"
+	const content, remedy = `{"password": "secret"}`, "fix the release_file setting, or delete the file"
 	path, log := filepath.Join(t.TempDir(), "app.json"), journal.New(journal.Options{})
 	early := openReleaseFile(path, "web1", nil)
 	testutil.WriteFile(t, path, content)

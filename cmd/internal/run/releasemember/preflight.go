@@ -75,10 +75,10 @@ func (i *installer) preflight(plan release.Plan, balancers []string) *wire.Prefl
 	if len(silent) > 0 {
 		getsNoTurn := status.Health == release.Serving && areAllAsked && peers-len(silent) < plan.MinUp
 		p.HasNoTurn = getsNoTurn && p.Obstacle == ""
-		p.Add(fmt.Sprintf("it gets no reply from %s; servers must reach each other's TCP port for a turn", release.ListNames(silent)), getsNoTurn)
+		p.Add(fmt.Sprintf("it gets no reply from %s; servers must be able to reach each other's TCP port to take turns", release.ListNames(silent)), getsNoTurn)
 	}
 	if status.RecordError != "" {
-		p.Add("it could not revert: "+status.RecordError, false)
+		p.Add("it would not be able to revert: "+status.RecordError, false)
 	}
 	if r := <-balancer; r.Outcome != "" && status.Health != release.Down && status.Health != release.Held {
 		p.Balancer, p.BalancerCause = r.Detail, r.Cause

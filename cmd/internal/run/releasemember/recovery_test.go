@@ -110,7 +110,7 @@ func TestRevertNamesTheSignerOfTheRecord(t *testing.T) {
 			testutil.WantEqual(s.T, "whether the origin is known", script.Origin.Addr.IsValid(), true)
 		}
 		testutil.WantEqual(s.T, "the scripts", got, []string{"bad by bob", "v1 by alice"})
-		testutil.WantEqual(s.T, "the logged starts", strings.Count(s.Hosts[0].LogText(), "got the start"), 2)
+		testutil.WantEqual(s.T, "the logged starts", strings.Count(s.Hosts[0].LogText(), "received the start"), 2)
 	})
 }
 

@@ -163,7 +163,7 @@ func (r *Releases) checkSetup(service string, checks []check.Status) *wire.Reply
 	case r.file.path == "":
 		return refuseWithoutFile()
 	case len(checks) == 0:
-		return wire.Refusal(wire.Unsupported, "no check of %s", service)
+		return wire.Refusal(wire.Unsupported, "no check for %s", service)
 	case checks[0].Paused:
 		return wire.Refusal(wire.Unsupported, "%s", runmember.DescribeCheck(checks[0])).Because(wire.Cause{CheckPaused: true})
 	}

@@ -88,7 +88,7 @@ func (s *Responder) confirmDrain(service string, q *wire.DrainQuestion) *wire.Re
 	case file == "":
 		// The operator has deleted the tag, and the server has not heard of that yet.
 	case confirm == nil:
-		r.Drain.Cause = "its agent takes no reports of serf render; delete its tag"
+		r.Drain.Cause = "its agent does not accept reports from serf render; delete its tag"
 	default:
 		if err := (*confirm)(file, service, q.Server, q.IsDrained, q.MayKeep); err != nil {
 			r.Drain.Cause = err.Error()

@@ -46,7 +46,7 @@ func (b *drainBarrier) takeTurn(t *target) *wire.Reply {
 	}
 	awaited, excused := chooseAwaited(before, t.working)
 	if excused != "" {
-		result.Detail = excused + " was already down, and was not awaited"
+		result.Detail = excused + " was already down, so the run did not wait for it"
 	}
 	return b.await(t, result, awaited)
 }

@@ -61,7 +61,7 @@ func TestMemberIsBackWhenItAndTheListSaySo(t *testing.T) {
 }
 
 func TestOnlyServicesThatWereUpAreAwaited(t *testing.T) {
-	const excused = "n1 ok: api was already down, and was not awaited"
+	const excused = "n1 ok: api was already down, so the run did not wait for it"
 	for _, tt := range []struct {
 		list []string // for 10 s each; the script ends in the second
 		took time.Duration
@@ -115,7 +115,7 @@ func TestLastMemberIsAwaitedAfterAnExcusedService(t *testing.T) {
 	runtest.InSiteWith(t, 2, 2, func(w *runtest.World) {
 		w.Hosts[1].Service.Kill(false)
 		w.Pass(10 * time.Second)
-		w.DrainOnly("v1/0s").Want("n1 ok: http was already down, and was not awaited",
+		w.DrainOnly("v1/0s").Want("n1 ok: http was already down, so the run did not wait for it",
 			"n2 unhealthy: not back after 1m: check http: status 404")
 	})
 }

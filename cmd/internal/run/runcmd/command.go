@@ -124,9 +124,9 @@ func NewManifest(c *Command) (wire.Manifest, ed25519.PrivateKey, error) {
 	case err != nil:
 		// There is no key, and that error is returned.
 	case c.Name == "" || len(c.Name) > wire.NameBytesMax:
-		err = fmt.Errorf("the name must have 1 to %d bytes", wire.NameBytesMax)
+		err = fmt.Errorf("the name must be 1 to %d bytes long", wire.NameBytesMax)
 	case len(c.Payload) > wire.PayloadBytesMax:
-		err = fmt.Errorf("the payload has %d bytes, but the limit is %d", len(c.Payload), wire.PayloadBytesMax)
+		err = fmt.Errorf("the payload is %d bytes, but the limit is %d", len(c.Payload), wire.PayloadBytesMax)
 	case len(wire.Encode(m))+wire.PayloadBytesMax+wire.SignatureBytesMax > wire.RequestBytesMax:
 		err = fmt.Errorf("the tag filters are too long (%d bytes)", len(wire.Encode(m.Tags)))
 	}

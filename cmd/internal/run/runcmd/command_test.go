@@ -40,7 +40,7 @@ func TestEachMemberHasItsOwnOutcome(t *testing.T) {
 		c := w.Command("uptime")
 		c.SSHKeys = nil
 		c.Want("n0 ok", "n1 failed: exit status 3", "n2 no-handler: no handler for uptime",
-			"n3 no-handler: 2 handlers for query:uptime; serf run needs one", "n4 busy: running for an event or query",
+			"n3 no-handler: 2 handlers for query:uptime; serf run needs exactly one", "n4 busy: running for an event or query",
 			"n5 denied: needs a signature", "n6 unreachable: member is failed",
 			"n7 unsupported: no reply: HashiCorp Serf or an embedded member")
 		w.WantStarts("n0 uptime v1", "n1 uptime v1")
@@ -295,7 +295,7 @@ func TestLargestPayloadAndOutputFit(t *testing.T) {
 		id := c.Results["n1"].Run
 		want := fmt.Sprintf("Run 'deploy' %s started by alice (%s) from 10.0.0.0: \"%s\" and 65280 more bytes\n",
 			id, w.Alice.Fingerprint(), strings.Repeat(`\n`, 256))
-		if log := w.Hosts[1].LogText(); !strings.Contains(log, want) || !strings.Contains(log, id+" ended after 1.0s: exit status 0\n") {
+		if log := w.Hosts[1].LogText(); !strings.Contains(log, want) || !strings.Contains(log, id+" finished after 1.0s: exit status 0\n") {
 			w.T.Errorf("log:\n%s", log)
 		}
 		if n := len(c.Results["n1"].Output); n != 64<<10 {

@@ -19,8 +19,8 @@ func TestInvalidCommandSendsNothing(t *testing.T) {
 		command runcmd.Command
 		want    string
 	}{
-		{runcmd.Command{}, "the name must have 1 to 1024 bytes"},
-		{runcmd.Command{Name: strings.Repeat("a", wire.NameBytesMax+1)}, "the name must have 1 to 1024 bytes"},
+		{runcmd.Command{}, "the name must be 1 to 1024 bytes long"},
+		{runcmd.Command{Name: strings.Repeat("a", wire.NameBytesMax+1)}, "the name must be 1 to 1024 bytes long"},
 		{runcmd.Command{Name: "a", Tags: map[string]string{"a": strings.Repeat("a", 20_000)}}, "the tag filters are too long (20006 bytes)"},
 	} {
 		testutil.Want(t, "error", fmt.Sprint(tt.command.Run(t.Context())), tt.want)
@@ -46,7 +46,7 @@ func TestFirstErrorOfTheAgentEndsTheRun(t *testing.T) {
 	})
 	withStub(t, 1, nil, func(c *stub) {
 		c.Relay = func(context.Context, string, []byte) ([]byte, error) { return []byte("\xc1"), nil }
-		testutil.Want(t, "error", fmt.Sprint(c.Run(c.ctx)), "reply of the agent: malformed message")
+		testutil.Want(t, "error", fmt.Sprint(c.Run(c.ctx)), "invalid reply from the agent: malformed message")
 	})
 }
 

@@ -22,7 +22,7 @@ func NewSession(c Command, terms *wire.ReleaseTerms) (Session, error) {
 	r, err := newRunner(c)
 	r.manifest.Release = terms
 	if err == nil && (c.Service == "" || !r.manifest.IsValid()) {
-		err = errors.New("a release needs a service, and a positive batch, drain and wait for its check")
+		err = errors.New("a release needs a service, and its batch size, drain time and wait for the check must be positive")
 	}
 	return Session{r}, err
 }

@@ -166,7 +166,7 @@ func (t *target) takeTurn() *wire.Reply {
 		// A refusal would tell the user that repeating the run is safe.
 		return &wire.Reply{State: wire.Unknown, Detail: r.Detail, Cause: r.Cause}
 	case t.uncertain && r.IsRefusal():
-		return wire.Refusal(wire.Unknown, "no reply to the start, and then: %s", r.Detail).Because(r.Cause.Cause)
+		return wire.Refusal(wire.Unknown, "no reply to the start request, then: %s", r.Detail).Because(r.Cause.Cause)
 	case t.start == nil || r.IsRefusal():
 		return r
 	}

@@ -48,7 +48,7 @@ func TestOutcomeFollowsFromTheReplies(t *testing.T) {
 		"busy at the start":     {plan{"start": {is(wire.Busy), is(wire.OK)}}, nil, runcmd.BusyInterval, "ok"},
 		"restart":               {plan{"start": {restarted}}, nil, 0, "unreachable: the agent restarted"},
 		"lost start, restart":   {plan{"start": {refused, restarted}}, nil, 0, "unknown: the agent restarted"},
-		"lost start, then busy": {plan{"start": {refused, is(wire.Busy), denied}}, nil, runcmd.BusyInterval, "unknown: no reply to the start, and then: no"},
+		"lost start, then busy": {plan{"start": {refused, is(wire.Busy), denied}}, nil, runcmd.BusyInterval, "unknown: no reply to the start request, then: no"},
 		"closed start":          {plan{"start": {closed, closed, closed, left, is(wire.OK)}}, nil, 150 * time.Millisecond, "ok"},
 		"lost start":            {plan{"start": {refused}}, nil, time.Minute, "unknown: no contact for 1m"},
 		"long timeout":          {plan{"start": {refused}}, timeout(time.Hour), time.Minute, "unknown: no contact for 1m"},

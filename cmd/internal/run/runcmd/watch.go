@@ -86,7 +86,7 @@ func (w *watch) start() (end func() error) {
 		w.examineAll(true)
 		allSeemOK := len(w.healthy) == len(w.runner.targets)
 		if allSeemOK && w.runner.following.Err() != nil {
-			return errors.New("interrupted before the members had confirmed that they are still healthy")
+			return errors.New("interrupted before the members confirmed that they are still healthy")
 		}
 		return nil
 	}
@@ -181,7 +181,7 @@ func (w *watch) ask(ctx context.Context, m okMember) *wire.Reply {
 			return wire.Refusal(wire.Unhealthy, "%s", answer.Detail).Because(answer.Cause.Cause)
 		case !answer.Stale || waited > passAgeMax:
 			// An attempt has failed or seems to hang. Ctrl-C must not leave this member ok.
-			ifInterrupted = wire.Refusal(wire.Unknown, "%sits checks had decided: %s", wire.DetailEndedBefore, answer.Detail)
+			ifInterrupted = wire.Refusal(wire.Unknown, "%sits checks had a result: %s", wire.DetailEndedBefore, answer.Detail)
 			ifInterrupted.Because(wire.Cause{Unconfirmed: true, CheckPaused: answer.Cause.CheckPaused})
 		}
 		wire.Pause(ctx, c.BackoffMax, nil)

@@ -143,7 +143,7 @@ func TestSlowCheckHasTimeForAFreshPass(t *testing.T) {
 }
 
 func TestInterruptedWaitForADecisionIsUnknown(t *testing.T) {
-	const unknown = "n1 unknown: was ok, but then: the run ended before its checks had decided: why"
+	const unknown = "n1 unknown: was ok, but then: the run ended before its checks had a result: why"
 	for _, tt := range []struct {
 		stale bool
 		after time.Duration
@@ -180,7 +180,7 @@ func TestBriefFailureAfterTheOutcomeIsReported(t *testing.T) {
 			time.Sleep(runtest.CheckInterval)
 			w.Hosts[1].Service.Install("v1")
 		})()
-		w.Deploy("v1").Want("n1 ok: was ok, but then: check http: an attempt has failed, but the service has stayed up", "n2 ok")
+		w.Deploy("v1").Want("n1 ok: was ok, but then: check http: an attempt failed, but the service stayed up", "n2 ok")
 	})
 }
 

@@ -29,7 +29,7 @@ func (s *Server) admit(in *incoming) *wire.Reply {
 	}
 	checks, noChecks := s.ChecksOf(service), "no checks"
 	if service != "" {
-		noChecks = "no check of " + service
+		noChecks = "no check for " + service
 	}
 	paused := slices.IndexFunc(checks, func(c check.Status) bool { return c.Paused })
 	switch {
@@ -39,7 +39,7 @@ func (s *Server) admit(in *incoming) *wire.Reply {
 		return wire.Refusal(wire.NoHandler, "no handler for %s", name)
 	case m.Handlers > 1:
 		// A member has one outcome, which cannot describe several scripts.
-		return wire.Refusal(wire.NoHandler, "%d handlers for query:%s; serf run needs one", m.Handlers, name)
+		return wire.Refusal(wire.NoHandler, "%d handlers for query:%s; serf run needs exactly one", m.Handlers, name)
 	case in.WaitHealthy > 0 && len(checks) == 0:
 		// Without a check, a broken release would count as healthy.
 		return wire.Refusal(wire.Unsupported, "%s for -wait-healthy", noChecks)
@@ -55,7 +55,7 @@ func (s *Server) admit(in *incoming) *wire.Reply {
 		return wire.Refusal(wire.Denied, wire.DetailTagsDiffer)
 	case in.Run.Drain > 0 && !m.Signed && !in.origin.MayDrain:
 		// A client that may only send events must not be able to take servers out of service.
-		return wire.Refusal(wire.Denied, "-drain needs a signed handler, or the role operator")
+		return wire.Refusal(wire.Denied, "-drain requires a signed handler or the operator role")
 	case !m.Signed:
 		return &wire.Reply{State: wire.StatePrepared}
 	}

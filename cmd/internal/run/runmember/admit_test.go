@@ -22,7 +22,7 @@ func TestChecksOfTheMemberMustSuitTheRun(t *testing.T) {
 		h.Statuses = runtest.Passing
 		newSession(w, runcmd.Command{Name: "deploy", Drain: time.Second}).want(wire.StepPrepare, "unsupported: no checks for -drain")
 		h.SetServices(runtest.Services{})
-		newSession(w, runcmd.Command{Name: "deploy", Service: "db", Drain: time.Second}).want(wire.StepPrepare, "unsupported: no check of db for -drain")
+		newSession(w, runcmd.Command{Name: "deploy", Service: "db", Drain: time.Second}).want(wire.StepPrepare, "unsupported: no check for db for -drain")
 		h.Statuses = paused
 		newSession(w, runcmd.Command{Name: "deploy", Service: "http", Drain: time.Second}).want(wire.StepPrepare, "unsupported: check http: paused")
 		newSession(w, runcmd.Command{Name: "deploy", Service: "http"}).want(wire.StepPrepare, "prepared")
@@ -59,7 +59,7 @@ func TestStopNeedsASignatureIfTheHandlerDoesNow(t *testing.T) {
 		stop := newSession(w, runcmd.Command{Name: "uptime", StopScripts: true})
 		w.Change(func() { h.Handlers["uptime"] = runhost.Match{Handlers: 2, Signed: true, Running: 1} })
 		stop.want(wire.StepStart, "denied: needs a signature", unsigned)
-		newSession(w, runcmd.Command{Name: "uptime"}).want(wire.StepPrepare, "no-handler: 2 handlers for query:uptime; serf run needs one")
+		newSession(w, runcmd.Command{Name: "uptime"}).want(wire.StepPrepare, "no-handler: 2 handlers for query:uptime; serf run needs exactly one")
 		w.Change(func() { h.Handlers["uptime"] = runhost.Match{Running: 1} })
 		stop.want(wire.StepStart, "ok: stopped 1 script", unsigned, hold(time.Second))
 	})

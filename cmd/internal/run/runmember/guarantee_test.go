@@ -39,7 +39,7 @@ func setPayload(q *wire.Request, payload string) {
 }
 
 func TestChangedStartRunsNothing(t *testing.T) {
-	const notReleased, mismatch = "the command has not released this member", "invalid signature: it does not match the request"
+	const notReleased, mismatch = "the command did not authorize a start on this member", "invalid signature: it does not match the request"
 	for name, tt := range map[string]struct {
 		change func(w *runtest.World, q *wire.Request)
 		detail string
@@ -66,11 +66,11 @@ func TestChangedStartRunsNothing(t *testing.T) {
 		"truncated signature":      {func(_ *runtest.World, q *wire.Request) { q.Signature = q.Signature[:100] }, "invalid signature: not an SSH signature"},
 		"signature of another run": {func(w *runtest.World, q *wire.Request) { q.Signature = w.WithheldStart().Signature }, mismatch},
 		"signature for git": {func(w *runtest.World, q *wire.Request) { q.Signature = w.Alice.SignFile("git", q.Run.Message()) },
-			"invalid signature: made for another namespace"},
+			"invalid signature: made for a different namespace"},
 		"temporary key":             {func(w *runtest.World, q *wire.Request) { releaseAgain(w, q, nil) }, mismatch},
 		"temporary key and payload": {func(w *runtest.World, q *wire.Request) { setPayload(q, "v2"); releaseAgain(w, q, nil) }, mismatch},
 		"temporary key and name": {func(w *runtest.World, q *wire.Request) { q.Run.Name = "sh"; releaseAgain(w, q, nil) },
-			"invalid signature: made for another namespace"},
+			"invalid signature: made for a different namespace"},
 		"challenge of another run": {func(w *runtest.World, q *wire.Request) {
 			public, private, _ := ed25519.GenerateKey(nil)
 			q.Run.Key = public
@@ -88,7 +88,7 @@ func TestChangedStartRunsNothing(t *testing.T) {
 		"tags of the member": {func(w *runtest.World, _ *wire.Request) {
 			_ = w.Agents[1].SetTags(w.T.Context(), map[string]string{"role": "webdb"})
 		}, "its tags do not match"},
-		"delay": {func(w *runtest.World, _ *wire.Request) { w.Pass(wire.ChallengeLifetime) }, "the start arrived after more than 30s"},
+		"delay": {func(w *runtest.World, _ *wire.Request) { w.Pass(wire.ChallengeLifetime) }, "the start request arrived after more than 30s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runtest.InWorld(t, 3, func(w *runtest.World) {
@@ -331,7 +331,7 @@ func TestRefusalAfterLostStartIsUnknown(t *testing.T) {
 				return nil
 			}
 			return pass(q)
-		}).Want("n1 unknown: no reply to the start, and then: the start arrived after more than 30s")
+		}).Want("n1 unknown: no reply to the start request, then: the start request arrived after more than 30s")
 		w.WantStarts()
 	})
 }

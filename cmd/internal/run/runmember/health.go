@@ -73,7 +73,7 @@ func (p *trialPeriod) problem(statuses []check.Status) (problem *wire.Reply) {
 			problem = wire.Refusal(wire.Unhealthy, "check %s: has not passed since the script ended", c.Name)
 		case !p.passing.IsZero() && c.FailedAt.After(p.passing):
 			// An attempt has timed out, and the next has passed since the last poll.
-			problem = wire.Refusal(wire.Unhealthy, "check %s: an attempt has failed", c.Name)
+			problem = wire.Refusal(wire.Unhealthy, "check %s: an attempt failed", c.Name)
 		}
 	}
 	return problem
@@ -98,7 +98,7 @@ func currentHealth(statuses []check.Status, since time.Time) *wire.Reply {
 			// One slow response must not fail a deploy. The next attempts decide.
 			state = checkProblem(wire.StateChecking, c)
 		case c.FailedAt.After(since) && state.State == wire.OK:
-			state.Detail = fmt.Sprintf("check %s: an attempt has failed, but the service has stayed up", c.Name)
+			state.Detail = fmt.Sprintf("check %s: an attempt failed, but the service stayed up", c.Name)
 		}
 	}
 	return state
@@ -127,7 +127,7 @@ func (s *Server) health(in *incoming) *wire.Reply {
 		state = currentHealth(checks, s.outcomeTime(in))
 		if name := staleCheck(checks, in.PassAgeMax); name != "" && state.State == wire.OK {
 			// With a check_interval of 30 s, the service may have died long after its last pass.
-			state = wire.Refusal(wire.StateChecking, "check %s: has not passed again", name)
+			state = wire.Refusal(wire.StateChecking, "check %s: has not passed again yet", name)
 			state.Stale = true
 		}
 	}

@@ -46,7 +46,7 @@ func (s *Server) launchInstall(r *record, q *incoming, by string) {
 	// A command repeats its start until the server has a turn. Only a start with a script is
 	// logged.
 	logStart := sync.OnceFunc(func() {
-		s.logRun(r, "got the %s %s from %v: %s", q.Step, by, q.origin.Addr, describePayload(&q.Request))
+		s.logRun(r, "received the %s request %s from %v: %s", q.Step, by, q.origin.Addr, describePayload(&q.Request))
 	})
 	go s.followInstall(r, in, logStart)
 }

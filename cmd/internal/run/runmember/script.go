@@ -33,7 +33,7 @@ func (s *Server) start(in *incoming) *wire.Reply {
 	valid, isOwn := s.issuer.open(in.Challenge, in.digest)
 	switch hash := sha256.Sum256(in.Payload); {
 	case !ed25519.Verify(in.Run.Key, wire.ProofMessage(in.Step, in.digest, s.agent.Name(), in.Challenge), in.Proof):
-		return wire.Refusal(wire.Denied, "the command has not released this member")
+		return wire.Refusal(wire.Denied, "the command did not authorize a start on this member")
 	case !bytes.Equal(hash[:], in.Run.PayloadHash):
 		return wire.Refusal(wire.Denied, "the payload was changed")
 	case !s.issuer.isOwn(in.Challenge):
@@ -56,7 +56,7 @@ func (s *Server) start(in *incoming) *wire.Reply {
 		return nil
 	case valid.expired(now):
 		// A start that was held up must not install an old release after a newer one.
-		return wire.Refusal(wire.Denied, "the start arrived after more than %s", runhost.FormatDuration(wire.ChallengeLifetime))
+		return wire.Refusal(wire.Denied, "the start request arrived after more than %s", runhost.FormatDuration(wire.ChallengeLifetime))
 	case admitted.State != wire.StatePrepared:
 		return admitted
 	case !s.isBusy(in, now):
@@ -92,7 +92,7 @@ var errCancelled = errors.New("cancelled")
 // cancel ends the run of a request unless its script has started. It returns nil or a refusal.
 func (s *Server) cancel(in *incoming) *wire.Reply {
 	if !ed25519.Verify(in.Run.Key, wire.CancelMessage(in.digest, s.agent.Name()), in.Proof) {
-		return wire.Refusal(wire.Denied, "the command has not cancelled the run")
+		return wire.Refusal(wire.Denied, "the command did not authorize cancelling this run")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,7 +117,7 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 	}
 	if in.Run.Stop {
 		s.ledger.add(in.key(), r)
-		s.logRun(r, "stops the scripts of the handler, requested %s from %v", by, in.origin.Addr)
+		s.logRun(r, "is stopping the handler's scripts, as requested %s from %v", by, in.origin.Addr)
 		if in.Run.Release != nil {
 			go s.awaitEnds(r, s.releases.Stop(&in.Run, runhost.Stopped{By: signer}))
 		} else {
@@ -200,7 +200,7 @@ func (s *Server) perform(ctx context.Context, r *record, q *wire.Request) *wire.
 	if exit.Status >= 0 {
 		result.ExitStatus = &exit.Status
 	}
-	s.logRun(r, "ended after %.1fs: %s", elapsed.Seconds(), cmp.Or(exit.Failure, "exit status 0"))
+	s.logRun(r, "finished after %.1fs: %s", elapsed.Seconds(), cmp.Or(exit.Failure, "exit status 0"))
 	switch {
 	case !started:
 		result.State = wire.Skipped
@@ -230,7 +230,7 @@ func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) 
 			started = s.beginScript(ctx, r)
 		}
 		if !started {
-			why := cmp.Or(context.Cause(ctx), errors.New("the agent has exited"))
+			why := cmp.Or(context.Cause(ctx), errors.New("the agent exited"))
 			return runhost.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0, false, endDrain
 		}
 	}
@@ -286,7 +286,7 @@ func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Durati
 		case ctx.Err() != nil:
 			return wire.Refusal(wire.Failed, "%v while waiting for checks; the script had succeeded", context.Cause(ctx))
 		default:
-			return wire.Refusal(wire.Unknown, "the agent has exited")
+			return wire.Refusal(wire.Unknown, "the agent exited")
 		}
 	}
 }

@@ -112,7 +112,7 @@ func TestOnlyScriptsThatRanHaveAStatusAndCount(t *testing.T) {
 
 func TestExitOfTheAgentEndsItsRuns(t *testing.T) {
 	for delay, want := range map[time.Duration]string{
-		time.Second: "skipped: the agent has exited before the script started", 10 * time.Second: "unknown: the agent has exited",
+		time.Second: "skipped: the agent exited before the script started", 10 * time.Second: "unknown: the agent exited",
 	} {
 		runtest.InWorld(t, 1, func(w *runtest.World) {
 			w.Hosts[0].Statuses = runtest.Failing
@@ -145,7 +145,7 @@ func TestStopWaitsForAllScriptsForALimitedTime(t *testing.T) {
 				t.Errorf("reply %+v", r)
 			}
 			_, detail, _ := strings.Cut(want, ": ")
-			wantLog(w, "stops the scripts of the handler, requested by alice", " ended: "+detail)
+			wantLog(w, "is stopping the handler's scripts, as requested by alice", " ended: "+detail)
 		})
 	}
 }
@@ -174,7 +174,7 @@ func TestOnlyAStartThatRunsReplacesAnAbandonedRun(t *testing.T) {
 		s.want(wire.StepStart, checking)
 		newSession(w, runcmd.Command{Name: "deploy"}).want(wire.StepStart, "busy: running for 7 s, signed by alice, now waiting for checks")
 		w.Pass(runmember.AbandonTimeout)
-		expired.want(wire.StepStart, "denied: the start arrived after more than 30s")
+		expired.want(wire.StepStart, "denied: the start request arrived after more than 30s")
 		newSession(w, runcmd.Command{Name: "deploy"}).want(wire.StepStart, "denied: needs a signature", func(q *wire.Request) { q.Signature = nil })
 		s.want(wire.StepWait, checking)
 		w.Pass(runmember.AbandonTimeout)

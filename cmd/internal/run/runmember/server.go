@@ -123,7 +123,7 @@ func (s *Server) handle(ctx context.Context, r runlink.Request) *wire.Reply {
 	case wire.StepStatus, wire.StepCommit:
 		return s.releases.Answer(&q)
 	}
-	return wire.Refusal(wire.Unsupported, "the member does not know the step of the request")
+	return wire.Refusal(wire.Unsupported, "the member does not support the requested step")
 }
 
 // noteRefusal counts r if it ends the run on this member, and logs a denial. It returns r.

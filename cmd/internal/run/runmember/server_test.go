@@ -113,7 +113,7 @@ func TestMalformedRequestsAreUnsupported(t *testing.T) {
 		for _, version := range []int{wire.VersionMin - 1, wire.Version + 1} {
 			s.want(wire.StepStart, "unsupported: the member supports only versions 1 to 4 of serf run", func(q *wire.Request) { q.Version = version })
 		}
-		s.want("restart", "unsupported: the member does not know the step of the request")
+		s.want("restart", "unsupported: the member does not support the requested step")
 		_, err := wire.Decode[wire.Request](wire.Encode(map[string]string{"Version": "one"}))
 		testutil.Want(t, "a field of another type", err, wire.ErrMalformed)
 		w.WantStarts()

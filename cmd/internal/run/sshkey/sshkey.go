@@ -39,7 +39,7 @@ var ErrNoKeygen = errors.New("ssh-keygen is not in PATH")
 const NotAFile = "not a regular file"
 
 // NotAPath is the text of a SignError for an Identity that is file.Redacted.
-const NotAPath = "its value looks like a key, and not like the path of a file"
+const NotAPath = "the value looks like a key, not a file path"
 
 // SignError is a failure of ssh-keygen.
 type SignError struct {
@@ -96,7 +96,7 @@ func (s *Signer) agentKeys(ctx context.Context) (keys []Key) {
 	list.Env = s.Environ
 	out, err := list.Output() // it fails without an agent, or without keys
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		s.Notify(fmt.Sprintf("warning: ssh-agent has not responded for %v, so only keys in files can sign; check SSH_AUTH_SOCK", listTimeout))
+		s.Notify(fmt.Sprintf("warning: ssh-agent did not respond within %v, so only key files can be used; check SSH_AUTH_SOCK", listTimeout))
 		s.Environ = append(slices.Clip(s.Environ), "SSH_AUTH_SOCK=")
 	}
 	for line := range strings.Lines(string(out)) {
@@ -166,16 +166,16 @@ func explain(path string, failure error) string {
 		// The missing file is the program that asks for the passphrase of a valid key.
 		return text
 	case !isPrivate && block != nil && strings.HasSuffix(block.Type, "PRIVATE KEY") && strings.Contains(text, "No such file"):
-		return fmt.Sprintf("a key in PEM format needs its public key; create it with: ssh-keygen -y -f %s > %[1]s.pub", word)
+		return fmt.Sprintf("a PEM key needs its public key file; create it with: ssh-keygen -y -f %s > %[1]s.pub", word)
 	case isPrivate && bytes.Contains(content, []byte("\r\n")):
-		return "the file has Windows line ends; save it with Unix line ends"
+		return "the file has Windows line endings; convert them to Unix line endings"
 	case isPrivate && !bytes.HasSuffix(content, []byte("\n")) && bytes.Count(content, []byte("\n")) > 1:
 		return "the file does not end with a newline; add one with: echo >> " + word
 	}
 	if _, isPublic := parsePublic(content); isPublic {
 		return text
 	}
-	return "the file is not a key that OpenSSH can read; check that it is complete and has kept its line breaks"
+	return "the file is not a key that OpenSSH can read; check that it is complete and its line breaks are intact"
 }
 
 var unreadableKey = sync.OnceValue(func() *regexp.Regexp {

@@ -43,7 +43,7 @@ func parseOptions(text string) (o options, err error) {
 		name, value, _ := strings.Cut(option, "=")
 		name = strings.ToLower(name)
 		if seen[name] {
-			return o, fmt.Errorf("the option %s is repeated", name)
+			return o, fmt.Errorf("the option %s appears more than once", name)
 		}
 		seen[name] = true
 		err = o.set(name, value)

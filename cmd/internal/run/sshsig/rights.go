@@ -30,9 +30,9 @@ func (s *Signers) Rights(handlers []string, now time.Time) (texts []string) {
 		text := "may run " + strings.Join(allowed, ", ")
 		switch {
 		case len(handlers) == 0:
-			text = "may run nothing: there is no run: handler"
+			text = "cannot run anything: there is no run: handler"
 		case len(allowed) == 0:
-			text = "may run nothing: the line " + line.obstacle("serf:"+handlers[0], now)
+			text = "cannot run anything: the line " + line.obstacle("serf:"+handlers[0], now)
 		case !line.before.IsZero():
 			text += " until " + line.before.Format(timeLayout)
 		}
@@ -67,7 +67,7 @@ func OtherEditors(path string) string {
 			return "all users, who can write to " + path
 		}
 		if uid := owner(info); uid != 0 && uid != os.Geteuid() {
-			return fmt.Sprintf("the user with the ID %d, who owns %s", uid, path)
+			return fmt.Sprintf("the user with ID %d, who owns %s", uid, path)
 		}
 	}
 	return ""

@@ -15,20 +15,20 @@ import (
 func TestEffectOfEachLineIsDescribed(t *testing.T) {
 	key, now := sshsigtest.NewKey(), time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	for line, want := range map[string]string{
-		`ci namespaces="serf:deploy" KEY`: "deploy",
-		`ci KEY namespaces="serf:deploy"`: "deploy, sh",
-		`ci namespaces="*,!sh" KEY`:       "deploy, sh",
-		`ci valid-before="20310101Z" KEY`: "deploy, sh until 2031-01-01 00:00:00 UTC",
-		`ci valid-before="20200101Z" KEY`: "nothing: the line expired at 2020-01-01 00:00:00 UTC",
-		`ci valid-after="20310101Z" KEY`:  "nothing: the line is not valid before 2031-01-01 00:00:00 UTC",
-		`ci namespaces="git" KEY`:         `nothing: the line has namespaces="git", which does not allow serf:deploy`,
+		`ci namespaces="serf:deploy" KEY`: "may run deploy",
+		`ci KEY namespaces="serf:deploy"`: "may run deploy, sh",
+		`ci namespaces="*,!sh" KEY`:       "may run deploy, sh",
+		`ci valid-before="20310101Z" KEY`: "may run deploy, sh until 2031-01-01 00:00:00 UTC",
+		`ci valid-before="20200101Z" KEY`: "cannot run anything: the line expired at 2020-01-01 00:00:00 UTC",
+		`ci valid-after="20310101Z" KEY`:  "cannot run anything: the line is not valid before 2031-01-01 00:00:00 UTC",
+		`ci namespaces="git" KEY`:         `cannot run anything: the line has namespaces="git", which does not allow serf:deploy`,
 	} {
 		s := parseSigners("f", []byte("# keys\n"+strings.ReplaceAll(line, "KEY", key.Line())))
-		if got := s.Rights([]string{"deploy", "sh"}, now); !slices.Equal(got, []string{"f:2: ci may run " + want}) {
+		if got := s.Rights([]string{"deploy", "sh"}, now); !slices.Equal(got, []string{"f:2: ci " + want}) {
 			t.Errorf("%s: got %q, want %s", line, got, want)
 		}
 		why := ""
-		if obstacle, denies := strings.CutPrefix(want, "nothing: the line "); denies {
+		if obstacle, denies := strings.CutPrefix(want, "cannot run anything: the line "); denies {
 			why = "line 2 of allowed_signers_file " + obstacle
 		}
 		if got := s.WhyNot([]string{key.Fingerprint()}, "serf:deploy", now); got != why || s.WhyNot([]string{"other"}, "serf:deploy", now) != "" {
@@ -53,7 +53,7 @@ func TestHandlerNeedsOneLineThatAllowsIt(t *testing.T) {
 	s := parseSigners("f", []byte(`ci namespaces="serf:deploy" `+sshsigtest.NewKey().Line()))
 	testutil.Want(t, "deploy", s.Allows("deploy", time.Now()), true)
 	testutil.Want(t, "sh", s.Allows("sh", time.Now()), false)
-	testutil.Want(t, "no handler", s.Rights(nil, time.Now())[0], "f:1: ci may run nothing: there is no run: handler")
+	testutil.Want(t, "no handler", s.Rights(nil, time.Now())[0], "f:1: ci cannot run anything: there is no run: handler")
 }
 
 func TestOwnerOfTheFileIsAnotherEditor(t *testing.T) {
@@ -62,6 +62,6 @@ func TestOwnerOfTheFileIsAnotherEditor(t *testing.T) {
 	testutil.WriteFile(t, path, "")
 	if os.Getuid() == 0 { // only root can change the owner of a file
 		testutil.Require(t, os.Chown(path, 12, -1))
-		testutil.Want(t, "editors", OtherEditors(path), "the user with the ID 12, who owns "+path)
+		testutil.Want(t, "editors", OtherEditors(path), "the user with ID 12, who owns "+path)
 	}
 }

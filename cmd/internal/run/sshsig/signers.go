@@ -20,7 +20,7 @@ import (
 const fileBytesMax = 1 << 20
 
 // ErrWritable is the error of a file that other users can change.
-var ErrWritable = errors.New("the group or others can write it, so it allows no key; check that it has only your keys, and run chmod go-w")
+var ErrWritable = errors.New("it is writable by group or others, so no key is allowed; check that it contains only your keys, then run chmod go-w")
 
 // Signers is the content of an allowed signers file.
 type Signers struct {
@@ -133,7 +133,7 @@ func looksLikeKeyType(text string) bool {
 	return strings.HasPrefix(text, "ssh-") || strings.HasPrefix(text, "ecdsa-") || strings.HasPrefix(text, "sk-")
 }
 
-var errInvalidKey = errors.New("invalid key: want the content of a .pub file after the name")
+var errInvalidKey = errors.New("invalid key: want the contents of a .pub file after the name")
 
 // parseKey parses "TYPE KEY [COMMENT]".
 func parseKey(text string) (ssh.PublicKey, error) {
@@ -157,7 +157,7 @@ func parseKey(text string) (ssh.PublicKey, error) {
 		return nil, errInvalidKey
 	}
 	// The line has the content of a .pub file, for example from a later version of OpenSSH.
-	return nil, fmt.Errorf("keys of the type %.64q are not supported", header.Type)
+	return nil, fmt.Errorf("keys of type %.64q are not supported", header.Type)
 }
 
 // cutField cuts text at the first of the separators outside double quotes. rest does not begin with

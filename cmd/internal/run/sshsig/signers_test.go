@@ -54,7 +54,7 @@ var lineForms = []struct {
 	{line: `alice valid-before=20990101 KEY`, problem: "double quotes"},
 	{line: `alice namespaces=serf:deploy KEY`, problem: "double quotes"},
 	{line: `alice namespaces="serf:deploy KEY`, problem: "invalid key"},
-	{line: `alice namespaces="*",namespaces="*" KEY`, problem: "repeated"},
+	{line: `alice namespaces="*",namespaces="*" KEY`, problem: "more than once"},
 	{line: `alice namespaces="*", valid-before="20990101" KEY`, problem: "without spaces"},
 	{line: `alice namespaces="*" valid-before="20200101" KEY`, problem: "invalid key"},
 	{line: `alice cert-authority KEY`, problem: `"cert-authority" is not supported`},
@@ -98,8 +98,8 @@ var lineForms = []struct {
 	{line: `alice sk-ssh-ed25519@openssh.com AAAA`, problem: "invalid key"},
 	{line: `alice ssh-rsa KEY`, problem: "invalid key"},
 	{line: `alice ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAXg=`, problem: "invalid key"},
-	{line: `alice ` + laterKey, problem: `keys of the type "ssh-mldsa44-ed25519@openssh.com" are not supported`},
-	{line: `alice namespaces="*" ` + laterKey, problem: "keys of the type"},
+	{line: `alice ` + laterKey, problem: `keys of type "ssh-mldsa44-ed25519@openssh.com" are not supported`},
+	{line: `alice namespaces="*" ` + laterKey, problem: "keys of type"},
 }
 
 // laterKey has a type that only later versions of OpenSSH know.

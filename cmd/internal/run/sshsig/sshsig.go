@@ -73,7 +73,7 @@ func (s *Signature) Verify(namespace string, message []byte) error {
 	case err != nil:
 		return err
 	case s.namespace != namespace:
-		return errors.New("made for another namespace")
+		return errors.New("made for a different namespace")
 	case s.signature.Format == ssh.KeyAlgoRSA:
 		return errors.New("SHA-1 is not accepted")
 	case isSecurityKey(s.Key) && (len(s.signature.Rest) == 0 || s.signature.Rest[0]&userPresent == 0):
@@ -111,7 +111,7 @@ var keyTypes = []string{
 // CheckKey returns an error if signatures of key are never accepted.
 func CheckKey(key ssh.PublicKey) error {
 	if !slices.Contains(keyTypes, key.Type()) {
-		return fmt.Errorf("keys of the type %s are not supported", key.Type())
+		return fmt.Errorf("keys of type %s are not supported", key.Type())
 	}
 	if key.Type() == ssh.KeyAlgoRSA {
 		bits := key.(ssh.CryptoPublicKey).CryptoPublicKey().(*rsa.PublicKey).N.BitLen()
