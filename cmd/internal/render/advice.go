@@ -18,7 +18,7 @@ import (
 
 const (
 	useTag   = `use .Tag "KEY" "DEFAULT" or .Number "KEY" DEFAULT`
-	useValue = `for a value of the cluster, use value "NAME" "DEFAULT"; for one of a server, ` + useTag + `, and for one of this host, env "NAME"`
+	useValue = `for a cluster-wide value, use value "NAME" "DEFAULT"; for a per-server value, ` + useTag + `; for a value from this host, use env "NAME"`
 )
 
 // substitutes has the advice for the functions and fields of consul-template and confd.
@@ -27,14 +27,14 @@ var substitutes = []struct{ names, advice string }{
 	{"nomadService connect", `use service "NAME"`},
 	{"nomadServices", "use services"},
 	{"key keyOrDefault keyExists ls safeLs tree safeTree get gets getv getvs lsdir exists nomadVar", useValue},
-	{"secret secrets pkiCert", `serf has no store for secrets; use env "NAME", or keep them in another file`},
+	{"secret secrets pkiCert", `serf does not store secrets; use env "NAME", or keep them in another file`},
 	{"mustEnv envOrDefault getenv", `use env "NAME", or (or (env "NAME") "DEFAULT")`},
-	{"byTag byMeta .Tags .ServiceTags .Meta .ServiceMeta .NodeMeta", "tags are pairs of key and value; " + useTag},
-	{"timestamp", "omit it, because each execution would change the file"},
+	{"byTag byMeta .Tags .ServiceTags .Meta .ServiceMeta .NodeMeta", "tags are key-value pairs; " + useTag},
+	{"timestamp", "omit it, because the file would change on every render"},
 	{".NodeAddress .ServiceAddress", "use .Address"},
-	{".Name", "only servers and services have it; a member has .Node"},
+	{".Name", "only servers and services have this field; for a member, use .Node"},
 	{".Status .Checks", "omit it, because service lists only the servers that should get requests; with members, use .Failed"},
-	{".Local .Failed", "only the elements of members have it"},
+	{".Local .Failed", "only the items returned by members have this field"},
 	{".Weights", `use .Number "weight" 1`},
 }
 
@@ -63,7 +63,7 @@ func explainSyntax(err error, text string) error {
 	if match := undefinedFunction().FindStringSubmatch(err.Error()); match != nil {
 		// Functions such as contains and regexMatch usually search the tags of Consul.
 		advice := cmp.Or(substituteFor(match[1]), substituteFor(tagsField().FindString(text)))
-		return fmt.Errorf("%w: want service, services, members, value, env, replaceAll or a function of Go's text/template%s", err, advice)
+		return fmt.Errorf("%w: want service, services, members, value, env, replaceAll or a Go text/template function%s", err, advice)
 	}
 	if strings.ContainsRune(text, noBreakSpace) {
 		return fmt.Errorf("%w; %s", err, hasNoBreakSpaces)
@@ -74,7 +74,7 @@ func explainSyntax(err error, text string) error {
 // No-break spaces are invisible in an editor.
 const (
 	noBreakSpace     = '\u00a0'
-	hasNoBreakSpaces = "the file has no-break spaces (U+00A0), as in text from a web page"
+	hasNoBreakSpaces = "the file contains no-break spaces (U+00A0), possibly pasted from a web page"
 )
 
 // explainIndex adds advice to the error of an execution that has indexed an empty list. err may be
@@ -84,7 +84,7 @@ func explainIndex(err error, empty []query) error {
 		return err
 	}
 	for _, q := range empty {
-		err = fmt.Errorf("%w; the list of %q is empty; put {{with %s}} and {{end}} around the lines that need a server of it", err, q.name, q.call())
+		err = fmt.Errorf("%w; the list of %q is empty; put {{with %s}} and {{end}} around the lines that need a server from it", err, q.name, q.call())
 	}
 	return err
 }
@@ -124,7 +124,7 @@ func parseQuery(text string, options []string) (q query, _ error) {
 		options = append([]string{filter}, options...)
 	}
 	if i := strings.IndexAny(name, "@~?"); i >= 0 {
-		return q, fmt.Errorf("invalid service %q: want service %q; to select servers by a tag, add -tag=KEY=VALUE", text, name[:i])
+		return q, fmt.Errorf("invalid service %q: want service %q; to select servers by tag, add -tag=KEY=VALUE", text, name[:i])
 	}
 	q.name = name
 	for _, option := range options {
@@ -146,11 +146,11 @@ func missingCheck(service string) error {
 		service, toWord(service), tagAdvice(service))
 }
 
-var errNoChecks = errors.New("services has the names that are given with -check: want at least one -check=NAME=CHECK")
+var errNoChecks = errors.New("services lists only the names given with -check: want at least one -check=NAME=CHECK")
 
 // noServer describes a service that has never had a server.
 func noServer(service string) string {
-	return fmt.Sprintf("the service %q has no server yet: no selected member is alive with the tag port_%[1]s%s", service, tagAdvice(service))
+	return fmt.Sprintf("the service %q has no servers yet: no selected member is alive and has the tag port_%[1]s%s", service, tagAdvice(service))
 }
 
 // filterNote shows the values of -tag as they have arrived, or returns "". systemd removes their
@@ -182,7 +182,7 @@ func tagAdvice(service string) string {
 // emptyListAdvice says how to get a file if a service has no server. On a new site, the template
 // needs no change. The {{else}} is for the many programs that reject an empty list.
 func emptyListAdvice(service string) string {
-	return "start a server, or release the first version; only if the list is meant to be empty at times, write " + optionalCall(service) +
+	return "start a server, or release the first version; if the list is really meant to be empty at times, write " + optionalCall(service) +
 		" and give its range an {{else}}, such as {{else}}server " + standIn + "; for nginx"
 }
 

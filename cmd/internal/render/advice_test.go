@@ -74,7 +74,7 @@ func TestServicesWaitsForAFirstServer(t *testing.T) {
 	l, err := layoutOf(t, `{{services}}`)
 	testutil.Require(t, err)
 	_, err = l.fill(t.Context(), lists{"new": {isReady: true, isKept: true}})
-	wantError(t, err, "has no server yet")
+	wantError(t, err, "has no servers yet")
 	_, err = parseLayout(t.Context(), "template", `{{services}}`, nil, time.Hour)
 	wantError(t, err, "want at least one -check")
 }
@@ -103,7 +103,7 @@ func TestErrorsSayWhatToWriteInstead(t *testing.T) {
 		`{{service "http|any"}}`:             `as in service "http"`,
 		`{{service "http|passing,warning"}}`: `as in service "http"`,
 		`{{"http|any" | service}}`:           `as in service "http"`,
-		`{{service "http@dc1"}}`:             `want service "http"; to select servers by a tag, add -tag=`,
+		`{{service "http@dc1"}}`:             `want service "http"; to select servers by tag, add -tag=`,
 		`{{service "http~_agent|passing"}}`:  `want service "http"`,
 		`{{service "v2.http"}}`:              `write service "http", and add -tag=KEY=v2`,
 		`{{nodes}}`:                          "instead of nodes: use members",
@@ -113,9 +113,9 @@ func TestErrorsSayWhatToWriteInstead(t *testing.T) {
 		`{{toJSON 1}}`:                       "want service, services, members, value, env, replaceAll or",
 
 		`{{range service "http"}}{{.ServiceMeta.x}}{{end}}`:                         "use .Tag",
-		`{{range service "http"}}{{if .Tags | contains "a"}}x{{end}}{{end}}`:        "instead of .Tags: tags are pairs",
-		`{{range service "http"}}{{range .Tags}}{{regexMatch "a" .}}{{end}}{{end}}`: "instead of .Tags: tags are pairs",
-		`{{range members}}{{.Name}}{{end}}`:                                         "a member has .Node",
+		`{{range service "http"}}{{if .Tags | contains "a"}}x{{end}}{{end}}`:        "instead of .Tags: tags are key-value pairs",
+		`{{range service "http"}}{{range .Tags}}{{regexMatch "a" .}}{{end}}{{end}}`: "instead of .Tags: tags are key-value pairs",
+		`{{range members}}{{.Name}}{{end}}`:                                         "for a member, use .Node",
 	} {
 		_, err := layoutOf(t, text)
 		wantError(t, err, want)
@@ -133,7 +133,7 @@ func TestRiskyTemplatesGetAWarning(t *testing.T) {
 
 		`[[range service "http"]][[.]][[end]]`:                 "of -check; actions must be between {{ and }}",
 		`{{members}}`:                                          `does not use the service "http"`,
-		`{{slice (service "http") 0 3}}`:                       "fails with few servers",
+		`{{slice (service "http") 0 3}}`:                       "fails when there are only a few servers",
 		"{{range service \"http\"}}\u00a0server {{.}};{{end}}": "no-break spaces",
 
 		`{{range service "http" "optional"}}{{.}}{{else}}x{{end}}`:        "",

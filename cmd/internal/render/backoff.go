@@ -13,7 +13,7 @@ type rejectedLoad struct {
 }
 
 func (r *rejectedLoad) Error() string {
-	return r.cause.Error() + "; a likely cause is a port that is taken, so attempts become rarer; reload HAProxy after the repair"
+	return r.cause.Error() + "; a port is probably in use, so retries will slow down; reload HAProxy once you have fixed it"
 }
 
 // backoff has the delays after failed reloads. Only a success resets them. Otherwise each drain

@@ -25,14 +25,14 @@ func parseChecks(texts []string) (checks, error) {
 	for _, text := range texts {
 		name, how, _ := strings.Cut(text, "=")
 		if other, isGiven := given[name]; isGiven && other != how {
-			return nil, fmt.Errorf("invalid check %q: the service %q has another check; want one for each", text, name)
+			return nil, fmt.Errorf("invalid check %q: the service %q already has a different check; want one per service", text, name)
 		}
 		given[name] = how
 		isHTTP := strings.HasPrefix(how, "/") || strings.HasPrefix(how, "http://") || strings.HasPrefix(how, "https://")
 		switch {
 		case how == "none":
 			if _, err := check.Parse([]string{name + "=tcp"}); err != nil {
-				return nil, fmt.Errorf("invalid check %q: want the NAME of a tag port_NAME before =none", text)
+				return nil, fmt.Errorf("invalid check %q: want NAME=none, with the NAME from a port_NAME tag", text)
 			}
 			parsed[name] = nil
 		case how == "tcp" || isHTTP:

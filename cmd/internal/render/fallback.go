@@ -39,7 +39,7 @@ func (r *reloader) attempt(ctx context.Context) error {
 	if r.file.knownCause() == causeBoot {
 		return fmt.Errorf("%w; %s", failure, waitReasons[causeBoot])
 	}
-	return fmt.Errorf("%w; the new text is rejected, so the previous file is restored", failure)
+	return fmt.Errorf("%w; the new output was rejected, so the previous file was restored", failure)
 }
 
 // restore puts the good text back after failure, and reports whether that must stay.
@@ -75,8 +75,8 @@ func (r *reloader) blameText(ctx context.Context, failure error) bool {
 
 // waitReasons has the causes for which the previous file stays while the program may be starting.
 var waitReasons = map[cause]string{
-	causeText: "the template was rejected earlier, so the previous file stays",
-	causeBoot: "the template has changed, so the previous file stays while the program may be starting",
+	causeText: "the template was rejected earlier, so the previous file is kept",
+	causeBoot: "the template has changed, so the previous file is kept while the program may still be starting",
 }
 
 // awaitProgram returns an error while the program may be starting, if this command has started with

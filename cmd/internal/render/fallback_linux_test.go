@@ -13,7 +13,7 @@ const (
 	// picky is a program that rejects a typo, and all texts while it is stopped. It logs to runs.
 	picky = `echo "$(cat out)" >>runs; test ! -e stopped && ! grep -qs typo out`
 
-	isRestored = "the previous file is restored"
+	isRestored = "the previous file was restored"
 )
 
 // runsOf returns how many reloads have found the text.

@@ -40,7 +40,7 @@ type host struct {
 // stored does not say which one that is, so the template must then wait for the agent.
 func (h host) Local() (bool, error) {
 	if !h.knowsLocal {
-		return false, unknownList("the agent has not told its name yet")
+		return false, unknownList("the agent has not reported its name yet")
 	}
 	return h.isLocal, nil
 }

@@ -81,7 +81,7 @@ func (g *guard) stops() bool {
 
 func (g *guard) enter() bool {
 	if len(g.largest) == depthMax {
-		g.stop(fmt.Errorf("the template nests more than %d calls; does it call itself without an end?", depthMax))
+		g.stop(fmt.Errorf("the template nests more than %d calls; does it call itself endlessly?", depthMax))
 	}
 	if g.stops() {
 		return false

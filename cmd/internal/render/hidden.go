@@ -47,7 +47,7 @@ func hiddenBase(out string) (string, error) {
 	return out, fmt.Errorf("a Caddyfile imports %s, so Caddy may reject %s; %s", pattern, hiddenPath(path, lockExtension), narrowPattern)
 }
 
-const narrowPattern = "let it read only files with the extension of -out, as with *.conf instead of *"
+const narrowPattern = "make it read only files with the same extension as -out, such as *.conf instead of *"
 
 // caddyImportOf returns the pattern with which a Caddyfile imports path, or "". It looks at the
 // directories above path, and at systemCaddyfile.
@@ -82,7 +82,7 @@ func caddyImportOf(path string) string {
 func explainHidden(err error, out string) error {
 	for _, extension := range []string{lockExtension, stateExtension} {
 		if err != nil && strings.Contains(err.Error(), filepath.Base(hiddenPath(out, extension))) {
-			return fmt.Errorf("%w; the program reads the hidden files of this command: %s", err, narrowPattern)
+			return fmt.Errorf("%w; the program is reading this command's hidden files: %s", err, narrowPattern)
 		}
 	}
 	return err
@@ -110,7 +110,7 @@ func lock(out string) (unlock func(), _ error) {
 		// A command that started before Caddy imported the directory has the usual lock.
 		if !take(&held, hiddenPath(base, lockExtension), create) || !take(&held, usual, 0) {
 			unlock()
-			return nil, fmt.Errorf("another serf render writes %q; want one process for each file", out)
+			return nil, fmt.Errorf("another serf render is already writing %q; run only one process per file", out)
 		}
 		// A file with content is not a lock of this command.
 		if info, err := os.Stat(usual); base != name && err == nil && info.Size() == 0 {

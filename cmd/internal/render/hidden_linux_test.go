@@ -17,7 +17,7 @@ func TestSecondCommandThroughALinkIsRejected(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "link")
 	testutil.Require(t, os.Symlink(s.options.Out, link))
 	_, err := lock(link)
-	wantError(t, err, "another serf render writes")
+	wantError(t, err, "another serf render is already writing")
 }
 
 func TestHiddenFilesLeaveADirectoryThatCaddyImports(t *testing.T) {
@@ -37,7 +37,7 @@ func TestHiddenFilesLeaveADirectoryThatCaddyImports(t *testing.T) {
 	stop := s.start()
 	s.awaitFile("web", "a b c ")
 	testutil.WriteFile(t, caddyfile, ":80 {\n\timport sites/*\n}\n")
-	wantError(t, s.tryStart(), "another serf render writes")
+	wantError(t, s.tryStart(), "another serf render is already writing")
 	stop()
 	testutil.WantList(t, "files", files(), ".web.lock", ".web.serf", "web")
 
@@ -47,7 +47,7 @@ func TestHiddenFilesLeaveADirectoryThatCaddyImports(t *testing.T) {
 		s.b.isSick.Store(s.a.isSick.Swap(true))
 		stop = s.start()
 		s.awaitFile("web", want)
-		wantError(t, s.tryStart(), "another serf render writes")
+		wantError(t, s.tryStart(), "another serf render is already writing")
 		stop()
 		testutil.WantList(t, "files", files(), "web")
 	}

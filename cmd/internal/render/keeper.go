@@ -209,13 +209,13 @@ func (k *keeper) judgeCandidate(e execution) {
 	}
 	k.isOutdated = true
 	if _, isEarly := errors.AsType[unknownList](e.err); isEarly {
-		k.log.set("template", levelWarn, wrap(e.err, previousTemplateStays+" until the new one has its servers"))
+		k.log.set("template", levelWarn, wrap(e.err, previousTemplateStays+" until the servers for the new one are known"))
 		return
 	}
 	k.candidate = nil
 	k.log.set("template", levelErr, wrap(e.err, previousTemplateStays))
 	if e.err == nil {
-		k.log.printf(levelInfo, "read the template %s again", k.options.Template)
+		k.log.printf(levelInfo, "reloaded the template %s", k.options.Template)
 		k.adopt(e.layout)
 		// The page of the trial may have a server that has been removed since it began.
 		k.page, k.err, k.output.current = nil, nil, nil
@@ -306,7 +306,7 @@ func (k *keeper) expireReading(now time.Time) {
 	if k.reading.view.Connection == 0 || now.Sub(k.reading.at) <= k.timing.viewAge {
 		return
 	}
-	err := fmt.Errorf("the agent has not responded within %v", k.timing.viewAge)
+	err := fmt.Errorf("the agent did not respond within %v", k.timing.viewAge)
 	if pause > k.timing.viewAge/2 {
 		err = fmt.Errorf("the view is outdated, because this command was paused or blocked for %v", pause.Round(time.Second))
 	}
@@ -359,7 +359,7 @@ func (k *keeper) write(now time.Time) {
 	switch {
 	case changed:
 		if k.output.wasEdited {
-			k.log.printf(levelWarn, "another program has changed or removed %s", k.options.Out)
+			k.log.printf(levelWarn, "another program changed or removed %s", k.options.Out)
 			k.drains.forgetFile()
 		}
 		if k.output.wasWritten {

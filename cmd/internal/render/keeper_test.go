@@ -27,7 +27,7 @@ func TestFileFollowsDrains(t *testing.T) {
 	s.awaitFile("out", "c ")
 	s.awaitLog("http: a (127.0.0.1:" + s.a.port + ") is not listed: drained")
 	s.c.isDrained.Store(true)
-	s.awaitStatus("keeps its previous list")
+	s.awaitStatus("its previous list is kept")
 	wantFile(t, s.options.Out, "c ")
 	s.a.isDrained.Store(false)
 	s.awaitFile("out", "a ")
@@ -45,7 +45,7 @@ func TestChecksReplaceALostAgent(t *testing.T) {
 		"hung": {func(s *site) {
 			s.hang.Lock()
 			s.t.Cleanup(s.hang.Unlock)
-		}, "has not responded|was paused or blocked"},
+		}, "did not respond|was paused or blocked"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
@@ -57,7 +57,7 @@ func TestChecksReplaceALostAgent(t *testing.T) {
 			testutil.Eventually(t, "the status matches "+tt.status, func() bool { return status.MatchString(s.status.Load().(string)) })
 			s.b.isSick.Store(true)
 			s.awaitFile("out", "a c ")
-			s.awaitLog("it fails the check: status 503")
+			s.awaitLog("its check fails: status 503")
 			s.b.isSick.Store(false)
 			s.awaitFile("out", "a b c ")
 			s.awaitLog(" (for ")
@@ -73,7 +73,7 @@ func TestChecksBeginWhenProbesGoUnanswered(t *testing.T) {
 	s.b.isSick.Store(true)
 	s.score.Store(1)
 	s.awaitFile("out", "a c ")
-	s.awaitLog("the agent may be cut off, and it fails the check")
+	s.awaitLog("the agent may be cut off, and its check fails")
 	s.score.Store(0)
 	s.awaitFile("out", "a b c ")
 }
@@ -90,7 +90,7 @@ func TestOnlyTheServerOfASuspectIsChecked(t *testing.T) {
 	testutil.Want(t, "checks of c", s.c.requests.Load(), 0)
 	s.b.hasFailed.Store(true)
 	s.awaitFile("out", "a c ")
-	s.awaitLog("the member has failed, and it fails the check: status 503")
+	s.awaitLog("the member has failed, and its check fails: status 503")
 }
 
 func TestServersSurviveARestartWithoutAgent(t *testing.T) {
@@ -175,7 +175,7 @@ func TestSecondCommandForAFileIsRejected(t *testing.T) {
 	s := newSite(t)
 	s.start()
 	s.awaitFile("out", "a b c ")
-	wantError(t, s.tryStart(), "another serf render writes")
+	wantError(t, s.tryStart(), "another serf render is already writing")
 }
 
 func TestRejectedTokenEndsTheStart(t *testing.T) {
@@ -254,13 +254,13 @@ func stepWithoutReadings(t *testing.T, interval time.Duration) *site {
 
 func TestPauseIsNotBlamedOnTheAgent(t *testing.T) {
 	s := stepWithoutReadings(t, time.Hour)
-	s.wantLog("has not responded", 0)
+	s.wantLog("did not respond", 0)
 	s.wantLog("this command was paused or blocked for 1h0m0s", 1)
 }
 
 func TestHungAgentIsNotTakenForAPause(t *testing.T) {
 	s := stepWithoutReadings(t, 20*time.Second)
-	s.wantLog("the agent has not responded within 1m0s", 1)
+	s.wantLog("the agent did not respond within 1m0s", 1)
 	s.wantLog("was paused or blocked", 0)
 }
 

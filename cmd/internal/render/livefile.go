@@ -154,7 +154,7 @@ func (f *liveFile) write(c *content) error {
 
 // errNoText is the error of offer for a command that has started with a rejected template, and has
 // not executed that yet.
-var errNoText = errors.New("the template was rejected earlier, and has not produced a text since")
+var errNoText = errors.New("the template was rejected earlier and has not produced any output since")
 
 // hold writes c, and keeps the loop from replacing it.
 func (f *liveFile) hold(c *content) error {

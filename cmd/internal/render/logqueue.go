@@ -59,7 +59,7 @@ func (q *logQueue) serve(w io.Writer) {
 		q.bytes -= bytes
 		q.mu.Unlock()
 		if dropped > 0 {
-			logf(w, levelWarn, "dropped %d lines, because the log was not read", dropped)
+			logf(w, levelWarn, "dropped %d lines because the log was not being read", dropped)
 		}
 		if isClosed {
 			return

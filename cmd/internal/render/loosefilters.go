@@ -29,11 +29,11 @@ func findLooseFilters(tags map[string]string, log *reporter) (loose []looseFilte
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		expr := tags[key]
 		if re, err := rpc.CompileFilter(expr); err == nil && strings.HasPrefix(expr, "*") && re.MatchString("") {
-			log.printf(levelWarn, "-tag %q selects every member, even without that tag; in a regular expression, write .* for any text, or .+ for any value",
+			log.printf(levelWarn, "-tag %q selects every member, even those without that tag; in a regular expression, write .* for any text, or .+ for any value",
 				key+"="+expr)
 		}
 		if spacedAlternative().MatchString(expr) {
-			log.printf(levelWarn, "-tag %q has a space next to |, which is part of the value; remove it", key+"="+expr)
+			log.printf(levelWarn, "-tag %q has a space next to |, and the space counts as part of the value; remove it", key+"="+expr)
 		}
 		if whole, err := rpc.CompileFilter("(?:" + expr + ")"); err == nil && strings.Contains(expr, "|") {
 			loose = append(loose, looseFilter{key, expr, whole})
@@ -51,7 +51,7 @@ func reportLooseFilters(loose []looseFilter, v serverlist.View, log *reporter) (
 			rest = append(rest, f)
 			continue
 		}
-		log.printf(levelWarn, "-tag %q: write (%s) to match whole values, as serf run does; %[2]s matches only a part on %s",
+		log.printf(levelWarn, "-tag %q: write (%s) to match whole values, as serf run does; %[2]s matches only part of the value on %s",
 			f.key, journal.QuoteUnprintable(f.expr), journal.QuoteUnprintable(v.Members[i].Name))
 	}
 	return rest

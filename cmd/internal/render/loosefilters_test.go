@@ -15,7 +15,7 @@ func TestFilterThatMatchesAPartIsLoggedOnce(t *testing.T) {
 	s.wantLog("whole values", 0)
 
 	s.b.hasAPI.Store(true) // with rack=r1
-	s.awaitLog(`-tag "rack": write (r|^) to match whole values, as serf run does; r|^ matches only a part on b`)
+	s.awaitLog(`-tag "rack": write (r|^) to match whole values, as serf run does; r|^ matches only part of the value on b`)
 	s.a.isDrained.Store(true)
 	s.awaitFile("out", "b ")
 	s.wantLog("whole values", 1)
@@ -65,7 +65,7 @@ func TestAdviceAboutAFilterFollowsTheMembers(t *testing.T) {
 	s.b.hasAPI.Store(true) // with rack=r1
 	testutil.Eventually(t, "the status lacks the advice", func() bool {
 		status := s.status.Load().(string)
-		return strings.Contains(status, "has no server yet") && !strings.Contains(status, advice)
+		return strings.Contains(status, "has no servers yet") && !strings.Contains(status, advice)
 	})
 	s.b.hasAPI.Store(false)
 	s.awaitStatus(advice)

@@ -88,16 +88,16 @@ func (o Options) validate() error {
 	}
 	if out, err := os.Stat(o.Out); err == nil {
 		if !out.Mode().IsRegular() {
-			return fmt.Errorf("invalid -out %q: want a regular file; omit -out to print the text", o.Out)
+			return fmt.Errorf("invalid -out %q: want a regular file; omit -out to print the result", o.Out)
 		}
 		for flag, path := range map[string]string{"-template": o.Template, "-pid-file": o.PIDFile} {
 			if input, err := os.Stat(path); err == nil && os.SameFile(out, input) {
-				return fmt.Errorf("invalid -out %q: want another file than %s", o.Out, flag)
+				return fmt.Errorf("invalid -out %q: want a different file from %s", o.Out, flag)
 			}
 		}
 	}
 	if err := file.CheckCreate(o.Out); err != nil {
-		return fmt.Errorf("invalid -out: %w; want a file in a directory that this user can write", err)
+		return fmt.Errorf("invalid -out: %w; want a file in a directory that this user can write to", err)
 	}
 	return validateReload(o.Reload, o.PIDFile)
 }

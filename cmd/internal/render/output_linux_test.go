@@ -106,5 +106,5 @@ func TestPIDFileIsNotOverwritten(t *testing.T) {
 	s := newSite(t)
 	s.options.Reload, s.options.PIDFile = "true", s.options.Out
 	testutil.WriteFile(t, s.options.Out, "")
-	wantError(t, s.tryStart(), "want another file than -pid-file")
+	wantError(t, s.tryStart(), "want a different file from -pid-file")
 }

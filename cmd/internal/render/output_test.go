@@ -68,7 +68,7 @@ func TestTextOfAnotherProgramIsNotLoggedAsWritten(t *testing.T) {
 }
 
 func TestSecondWriterIsReported(t *testing.T) {
-	const warning = "another program has changed"
+	const warning = "another program changed"
 	s := newSite(t)
 	s.start()
 	s.awaitStatus("(http: 3)")

@@ -84,7 +84,7 @@ type unknownList string
 
 func (e unknownList) Error() string { return string(e) }
 
-const errNoView unknownList = "the agent has not had a trusted view yet, and no servers are stored"
+const errNoView unknownList = "the agent does not have a trusted view yet, and no servers are stored"
 
 // unsetMax limits the warnings about environment variables, whose names a template can compute.
 const unsetMax = 64
@@ -242,7 +242,7 @@ func (p *page) services() (services []service, _ error) {
 				err = unknownList(noServer(name))
 			}
 		case l.isReady:
-			return nil, unknownList(noServer(name) + "; the file may have its list; to do without that, remove its -check")
+			return nil, unknownList(noServer(name) + "; the file may already list its servers; to continue without them, remove its -check")
 		default:
 			return nil, errNoView
 		}

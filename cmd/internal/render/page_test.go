@@ -33,7 +33,7 @@ func TestNewServiceDoesNotFreezeTheOthers(t *testing.T) {
 		s.addAPI(nodes + template)
 		s.start()
 		s.awaitFile("out", "a b c "+want)
-		s.awaitStatus(`[WARN] the service "api" has no server yet`)
+		s.awaitStatus(`[WARN] the service "api" has no servers yet`)
 		s.a.isDrained.Store(true)
 		s.awaitFile("out", "b c "+want)
 		s.c.hasAPI.Store(true)
@@ -80,8 +80,8 @@ func TestFirstBootWaitsForAllServices(t *testing.T) {
 	testutil.WriteFile(t, s.options.Out, "written by hand")
 	for range 2 {
 		stop := s.start()
-		s.awaitStatus(`has no server yet: no selected member is alive with the tag port_api; ` +
-			`start a server, or release the first version; only if the list is meant to be empty at times, write service "api" "optional"`)
+		s.awaitStatus(`has no servers yet: no selected member is alive and has the tag port_api; ` +
+			`start a server, or release the first version; if the list is really meant to be empty at times, write service "api" "optional"`)
 		stop()
 		wantFile(t, s.options.Out, "written by hand")
 	}
@@ -178,7 +178,7 @@ func TestOnlyAnInvalidUpstreamGetsTheStandIn(t *testing.T) {
 }
 
 func TestServicesLogsAServiceWithoutACheckOnce(t *testing.T) {
-	const line = `services omits the service "api" of c; to list it, add -check=api=/PATH`
+	const line = `services omits the service "api" on c; to list it, add -check=api=/PATH`
 	for template, want := range map[string]int{allServices: 1, "http: " + nodes: 0} {
 		s := newSite(t)
 		testutil.WriteFile(t, s.options.Template, template)
@@ -198,7 +198,7 @@ func TestOutageGetsNoAdviceToEmptyTheList(t *testing.T) {
 	for _, w := range []*web{&s.a, &s.b, &s.c} {
 		w.isDown.Store(true)
 	}
-	s.awaitLog("has no server left")
+	s.awaitLog("has no servers left")
 	s.wantLog("optional", 0)
 }
 
@@ -209,7 +209,7 @@ func TestServicesWarnsOfANewService(t *testing.T) {
 	s.addAPI(allServices)
 	s.start()
 	s.awaitFile("out", "http: a b c ")
-	s.awaitStatus(`[WARN] the service "api" has no server yet`)
+	s.awaitStatus(`[WARN] the service "api" has no servers yet`)
 	s.c.hasAPI.Store(true)
 	s.awaitStatus("(api: 1, http: 3)")
 }
@@ -246,7 +246,7 @@ func TestServicesDropsNoListWithTheStoredServers(t *testing.T) {
 			for range 2 {
 				stop = s.start()
 				s.awaitStatus("[ERR] cannot update")
-				awaitReport(`"api" has no server yet`)
+				awaitReport(`"api" has no servers yet`)
 				stop()
 				wantFile(t, s.options.Out, "api: c http: a b c ")
 			}

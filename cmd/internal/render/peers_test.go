@@ -32,13 +32,13 @@ func TestLocalIsNotGuessedFromAnOlderState(t *testing.T) {
 	l, err := layoutOf(t, peers)
 	testutil.Require(t, err)
 	_, err = l.fill(t.Context(), lists{membersKey: {servers: []serverlist.Server{{Name: "a"}}, isReady: true}})
-	wantError(t, err, "the agent has not told its name yet")
+	wantError(t, err, "the agent has not reported its name yet")
 }
 
 func TestOnlyMembersHaveLocalAndFailed(t *testing.T) {
 	for _, field := range []string{".Local", ".Failed"} {
 		_, err := layoutOf(t, `{{range service "http"}}{{`+field+`}}{{end}}`)
-		wantError(t, err, "only the elements of members have it")
+		wantError(t, err, "only the items returned by members have this field")
 	}
 }
 

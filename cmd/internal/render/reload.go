@@ -29,7 +29,7 @@ func validateReload(command, pidFile string) error {
 	}
 	// After "-reload $UNSET", the command is the next flag. The syntax test would accept it.
 	if strings.IndexAny(command, "-+") == 0 {
-		return fmt.Errorf("invalid -reload %q: want a command, but the shell would take it for an option", command)
+		return fmt.Errorf("invalid -reload %q: want a command; the shell would treat this as an option", command)
 	}
 	if output, err := procgroup.SyntaxTest(command).CombinedOutput(); err != nil {
 		return fmt.Errorf("invalid -reload %q: %w", command, tail(output).explain(err))
@@ -245,7 +245,7 @@ func (r *reloader) runCommand(ctx context.Context) error {
 	pipes.Finish(r.timing.tick, procgroup.Discard)
 	switch {
 	case killed:
-		return output.explain(fmt.Errorf("the command was ended after %v", r.timing.reloadTimeout))
+		return output.explain(fmt.Errorf("the command was killed after %v", r.timing.reloadTimeout))
 	case err == nil:
 		return nil
 	}
@@ -286,9 +286,9 @@ func (r *reloader) awaitNew(ctx context.Context, old processes) (processes, erro
 			return p, fmt.Errorf("the process in %s is still loading after %v", r.pidFile, r.timing.reloadTimeout)
 		case isStopped(p.pid):
 			// It has not tried to load, so neither its log nor its configuration has the cause.
-			return p, fmt.Errorf("the process in %s is stopped, as by SIGSTOP", r.pidFile)
+			return p, fmt.Errorf("the process in %s is stopped, for example by SIGSTOP", r.pidFile)
 		}
-		err = fmt.Errorf("the process in %s has no new child after %v; see the log of that program", r.pidFile, r.timing.childTimeout)
+		err = fmt.Errorf("the process in %s did not start a new child process within %v; see that program's log", r.pidFile, r.timing.childTimeout)
 		if isHAProxy(p.pid) {
 			err = &rejectedLoad{err, old}
 		}

@@ -46,7 +46,7 @@ func TestHungReloadIsEndedAndRepeated(t *testing.T) {
 	s.timing.reloadTimeout = 30 * moment
 	s.setReload("test -e mended || sleep 1000; cp out loaded")
 	stop := s.start()
-	s.awaitStatus("the command was ended after")
+	s.awaitStatus("the command was killed after")
 	stop()
 
 	// One request leads to further attempts.
@@ -60,7 +60,7 @@ func TestHungReloadIsEndedAndRepeated(t *testing.T) {
 		select {
 		case result := <-r.results:
 			if r.isLatest(result) { // otherwise it reports a command that is slow to exit
-				wantError(t, result.err, "the command was ended after")
+				wantError(t, result.err, "the command was killed after")
 				attempts++
 			}
 		case <-hang:
@@ -118,14 +118,14 @@ func TestReloadCountsOnlyWithANewChild(t *testing.T) {
 	s.awaitStatus("-pid-file: open")
 
 	s.startMaster()
-	s.awaitStatus("has no new child")
+	s.awaitStatus("did not start a new child")
 	testutil.WriteFile(t, s.path("mended"), "")
 	s.awaitStatus("(http: 3)")
 
 	// The old workers do not count.
 	testutil.Require(t, os.Remove(s.path("mended")))
 	s.a.isDrained.Store(true)
-	s.awaitStatus("has no new child")
+	s.awaitStatus("did not start a new child")
 }
 
 func TestWorkerOfAnEarlierLoadIsNotEnough(t *testing.T) {
@@ -198,9 +198,9 @@ func TestLoadsThatEndLateAreToldApart(t *testing.T) {
 	r := newReloader(s.options, s.timing)
 	endLoad := s.endLoad
 	endLoad()
-	wantError(t, r.reload(t.Context()), "has no new child")
+	wantError(t, r.reload(t.Context()), "did not start a new child")
 	endLoad() // it may have begun before the command started
-	wantError(t, r.reload(t.Context()), "has no new child")
+	wantError(t, r.reload(t.Context()), "did not start a new child")
 	endLoad()
 	testutil.Require(t, r.reload(t.Context()))
 	wantFile(t, s.path("runs"), "xx")
@@ -241,7 +241,7 @@ func TestLateLoadDoesNotCountForTheNextFile(t *testing.T) {
 		r := newReloader(s.options, s.timing)
 		s.endLoad()
 		for range lateLoads {
-			wantError(t, r.reload(t.Context()), "has no new child")
+			wantError(t, r.reload(t.Context()), "did not start a new child")
 			s.endLoad()
 		}
 
@@ -252,7 +252,7 @@ func TestLateLoadDoesNotCountForTheNextFile(t *testing.T) {
 		var group sync.WaitGroup
 		group.Go(func() { r.serve(ctx) })
 		r.request()
-		wantError(t, (<-r.results).err, "has no new child")
+		wantError(t, (<-r.results).err, "did not start a new child")
 		cancel()
 		group.Wait()
 	}
@@ -281,7 +281,7 @@ func TestWorkerThatStillLoadsIsNotAReload(t *testing.T) {
 	wantError(t, err, "is still loading")
 	testutil.WriteFile(t, s.path("read"), "")
 	r.timing.reloadTimeout = testutil.HangTimeout
-	wantError(t, r.reload(t.Context()), "has no new child")
+	wantError(t, r.reload(t.Context()), "did not start a new child")
 	testutil.WriteFile(t, s.path("valid"), "")
 	r.timing.childTimeout = testutil.HangTimeout
 	testutil.Require(t, r.reload(t.Context()))
@@ -314,7 +314,7 @@ func TestNewListsDoNotResetTheDelayOfRejectedLoads(t *testing.T) {
 	for range 20 {
 		r.request()
 		for result := <-r.results; !r.isLatest(result); result = <-r.results {
-			wantError(t, result.err, "a port that is taken") // of a repeat before the request
+			wantError(t, result.err, "a port is probably in use") // of a repeat before the request
 		}
 	}
 	select {

@@ -35,7 +35,7 @@ func Run(ctx context.Context, o Options) error {
 	case err := <-result:
 		return err
 	case <-time.After(stopTimeout):
-		return fmt.Errorf("cannot stop within %v: a file or the reload command is hung", stopTimeout)
+		return fmt.Errorf("cannot stop within %v: file access or the reload command is hung", stopTimeout)
 	}
 }
 
@@ -248,7 +248,7 @@ func (r *renderer) reportUnchecked(v serverlist.View) {
 		for _, s := range servicetag.Tags(m.Tags).Services() {
 			if _, hasCheck := r.checks[s.Name]; !hasCheck && !r.unchecked[s.Name] && len(r.unchecked) < uncheckedMax {
 				r.unchecked[s.Name] = true
-				r.log.printf(levelInfo, "services omits the service %q of %s; to list it, add -check=%s=/PATH",
+				r.log.printf(levelInfo, "services omits the service %q on %s; to list it, add -check=%s=/PATH",
 					s.Name, journal.QuoteUnprintable(m.Name), toWord(s.Name))
 			}
 		}
@@ -271,7 +271,7 @@ func (r *renderer) accept(p *page, err error) {
 		switch {
 		case r.badTags[bad]:
 		case bad.key == "weight" && bad.value == "0" && len(p.spared) > 0:
-			r.log.printf(levelInfo, "%s has weight=0, so the file omits it while another server works", journal.QuoteUnprintable(bad.member))
+			r.log.printf(levelInfo, "%s has weight=0, so the file omits it as long as another server is working", journal.QuoteUnprintable(bad.member))
 		default:
 			r.log.printf(levelWarn, "invalid tag replaced by its default: %s has %s=%q",
 				journal.QuoteUnprintable(bad.member), journal.QuoteUnprintable(bad.key), bad.value)
@@ -279,7 +279,7 @@ func (r *renderer) accept(p *page, err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.unset)) {
 		if !r.unset[name] && !r.layout.testedVariables[name] {
-			r.log.printf(levelWarn, "the environment variable %q is not set, so env gives an empty text", name)
+			r.log.printf(levelWarn, "the environment variable %q is not set, so env returns an empty string", name)
 		}
 	}
 	r.reportBadValues(p)
@@ -287,7 +287,7 @@ func (r *renderer) accept(p *page, err error) {
 	for name := range r.checks {
 		var lost, missing error
 		if p.kept[name] {
-			lost = fmt.Errorf("the service %q has no server left, and keeps its previous list", name)
+			lost = fmt.Errorf("the service %q has no servers left, so its previous list is kept", name)
 		}
 		if instead := p.insteadOf(name); instead != "" {
 			missing = fmt.Errorf("%s%s; meanwhile, %s", noServer(name), filterNote(r.state.Tags, r.unmatched), instead)

@@ -195,7 +195,7 @@ func (s *source) isCurrent(now summary) bool {
 func (s *source) newReading(before summary, members []rpc.Member, after summary) (r reading) {
 	for _, state := range []string{before.state, after.state} {
 		if state != "" && state != agent.ViewJoined.String() {
-			r.err = fmt.Errorf("the view of the agent is doubtful (%s); run serf doctor", journal.QuoteUnprintable(state))
+			r.err = fmt.Errorf("the agent's view is doubtful (%s); run serf doctor", journal.QuoteUnprintable(state))
 		}
 	}
 	r.isRated = after.state != ""

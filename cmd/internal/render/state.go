@@ -77,7 +77,7 @@ func (s *state) decode(content []byte) error {
 	case !isValid:
 		return errors.New("a server is invalid")
 	case !maps.Equal(stored.Tags, s.Tags):
-		return errors.New("they were selected with another -tag")
+		return errors.New("they were selected with a different -tag")
 	}
 	s.Hosts, s.InFile = stored.Hosts, stored.InFile
 	if s.InFile == nil {

@@ -46,7 +46,7 @@ func TestOnlyAValidStateIsUsed(t *testing.T) {
 	testutil.Want(t, "text", text, "a [fd00::1]:80 7 7\nb 10.0.0.2 x 1\n")
 	for _, tt := range []struct{ old, new, want string }{
 		{`"Version":1`, `"Version":2`, "unknown version"},
-		{`"Version":1`, `"Version":1,"Tags":{"zone":"a"}`, "another -tag"},
+		{`"Version":1`, `"Version":1,"Tags":{"zone":"a"}`, "a different -tag"},
 		{`::1]:80`, `::1%; x]:80`, "invalid"},
 		{`10.0.0.1:80`, ``, "invalid"},
 		{`10.0.0.2:7946`, ``, "invalid"},

@@ -46,7 +46,7 @@ func TestRejectedLoadWaitsForAListOrTheOperator(t *testing.T) {
 			r := b.serveReloads()
 			for _, runs := range []string{"x", "xx"} {
 				r.request()
-				wantError(t, (<-r.results).err, "a likely cause is a port that is taken")
+				wantError(t, (<-r.results).err, "a port is probably in use")
 				wantFile(t, b.path("runs"), runs)
 			}
 
@@ -67,7 +67,7 @@ func TestReloadOfTheGoodTextIsNotTakenForARepair(t *testing.T) {
 	b.takePort()
 	testutil.Require(t, r.file.set(r.file.read().text, nil, 0o600))
 	r.request()
-	wantError(t, (<-r.results).err, "a port that is taken")
+	wantError(t, (<-r.results).err, "a port is probably in use")
 	wantError(t, (<-r.results).err, isRestored)
 	for range 50 {
 		time.Sleep(moment)
@@ -101,7 +101,7 @@ func TestNoLoadCompetesWithThatOfTheOperator(t *testing.T) {
 	b.timing.backoffMin = time.Hour
 	r := b.serveReloads()
 	r.request()
-	wantError(t, (<-r.results).err, "a likely cause is a port that is taken")
+	wantError(t, (<-r.results).err, "a port is probably in use")
 
 	taken.Close()
 	testutil.Require(t, os.Remove(b.path("runs")))
@@ -120,7 +120,7 @@ func TestTakenPortOfNginxIsAnOrdinaryFailure(t *testing.T) {
 	b.takePort()
 	b.timing.childTimeout = 100 * moment
 	err := newReloader(b.options, b.timing).reload(t.Context())
-	wantError(t, err, "has no new child")
+	wantError(t, err, "did not start a new child")
 	_, isRejected := errors.AsType[*rejectedLoad](err)
 	testutil.Want(t, "attempts become rarer", isRejected, false)
 }
@@ -137,7 +137,7 @@ func TestStoppedProgramIsNotBlamedForItsConfiguration(t *testing.T) {
 			testutil.Require(t, err)
 			testutil.Require(t, syscall.Kill(master.pid, syscall.SIGSTOP))
 			b.a.isDrained.Store(true)
-			b.awaitStatus("is stopped, as by SIGSTOP")
+			b.awaitStatus("is stopped, for example by SIGSTOP")
 			testutil.Require(t, syscall.Kill(master.pid, syscall.SIGCONT))
 			b.awaitLastList()
 		})

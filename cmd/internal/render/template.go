@@ -95,18 +95,18 @@ func parseLayout(ctx context.Context, path, text string, c checks, timeout time.
 		return nil, err
 	}
 	if len(trial.used) == 0 && !l.usesValues() && len(bytes.TrimSpace(trial.text)) == 0 {
-		return nil, fmt.Errorf("the template %q produces no text", path)
+		return nil, fmt.Errorf("the template %q produces no output", path)
 	}
 	l.warnings = l.risks(c)
 	if _, err := l.fill(ctx, sampleLists(c, 1)); err != nil {
-		l.warnings = append(l.warnings, fmt.Sprintf("the template fails with few servers, and the file would then be stale: %v", err))
+		l.warnings = append(l.warnings, fmt.Sprintf("the template fails when there are only a few servers, which would leave the file stale: %v", err))
 	}
 	return l, nil
 }
 
 // risks returns what is allowed in a template, but probably not meant.
 func (s *survey) risks(c checks) (warnings []string) {
-	const unusedElse = "the {{else}} at %s does not run when %s loses its last server, because the previous list stays; write %s"
+	const unusedElse = "the {{else}} at %s does not run when %s loses its last server, because the previous list is kept; write %s"
 	for _, name := range slices.Sorted(maps.Keys(s.emptyBranches)) {
 		warnings = append(warnings, fmt.Sprintf(unusedElse, s.emptyBranches[name], strconv.Quote(name), optionalCall(name)))
 	}
@@ -116,7 +116,7 @@ func (s *survey) risks(c checks) (warnings []string) {
 	const delimiters = "; actions must be between {{ and }}"
 	isPlain := !s.functions["service"] && !s.functions["services"] && !s.functions["members"] && !s.functions["value"]
 	for _, name := range slices.Sorted(maps.Keys(c)) {
-		switch unused := fmt.Sprintf("the template does not use the service %q of -check", name); {
+		switch unused := fmt.Sprintf("the template does not use the service %q named in -check", name); {
 		case isPlain:
 			warnings = append(warnings, unused+delimiters)
 		case !s.mayUse(name):
@@ -127,7 +127,7 @@ func (s *survey) risks(c checks) (warnings []string) {
 		warnings = append(warnings, "the template uses neither service nor members"+delimiters)
 	}
 	if s.hasNoBreakSpaces {
-		warnings = append(warnings, "most programs will reject the text of the template: "+hasNoBreakSpaces)
+		warnings = append(warnings, "most programs will reject the template's output: "+hasNoBreakSpaces)
 	}
 	return warnings
 }
@@ -147,7 +147,7 @@ func sampleLists(c checks, servers byte) lists {
 }
 
 // errTooSlow is the cause of an execution that has reached its timeout.
-var errTooSlow = errors.New("the template has not finished")
+var errTooSlow = errors.New("the template did not finish")
 
 // fill executes the template.
 func (l *layout) fill(ctx context.Context, input lists) (*page, error) {

@@ -94,7 +94,7 @@ func TestWeightZeroOmitsAServerWhileAnotherWorks(t *testing.T) {
 
 func TestServiceThatNeverHadAServerBlocksTheFile(t *testing.T) {
 	_, err := fillText(t, `{{service "http"}}{{service "new"}}`)
-	wantError(t, err, `the service "new" has no server yet`)
+	wantError(t, err, `the service "new" has no servers yet`)
 }
 
 func TestIndexIntoAnEmptyListGetsAdvice(t *testing.T) {
@@ -146,7 +146,7 @@ func TestMistakesInTemplatesAreFoundAtTheStart(t *testing.T) {
 		`{{with $m := 0}}{{$m.Tags}}{{end}}`:         "unknown field .Tags",
 		`{{define "x"}}{{(index . 0).IP}}{{end}}x`:   "unknown field .IP",
 		`{{range 99}}{{printf "%999999d" 0}}{{end}}`: "produces more than",
-		`{{define "x"}}{{members}}{{end}}`:           "produces no text",
+		`{{define "x"}}{{members}}{{end}}`:           "produces no output",
 	} {
 		_, err := layoutOf(t, text)
 		wantError(t, err, want)

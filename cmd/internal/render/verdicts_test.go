@@ -53,9 +53,9 @@ func TestRecoveryKeepsTheListWhole(t *testing.T) {
 	}
 	s.awaitFile("out", "a b c | ")
 	s.awaitVerdict(&s.a, "stays listed for now: announced as down")
-	s.awaitStatus("has no server left")
+	s.awaitStatus("has no servers left")
 	s.b.isDown.Store(false)
 	s.awaitFile("out", "a b c | b ")
-	_, outage, _ := strings.Cut(s.log.String(), "has no server left")
+	_, outage, _ := strings.Cut(s.log.String(), "has no servers left")
 	testutil.Want(t, "removals in the log", strings.Count(outage, "is not listed"), 0)
 }

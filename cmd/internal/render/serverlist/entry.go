@@ -137,7 +137,7 @@ func (e *entry) verdict() string {
 	case !e.settled && e.failure == "":
 		return "the check has no result yet"
 	case e.Passes:
-		return "it passes the check"
+		return "its check passes"
 	}
-	return "it fails the check: " + e.failure
+	return "its check fails: " + e.failure
 }

@@ -215,7 +215,7 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 		return server, fmt.Sprintf("its address or its tag %s=%q is invalid", key, m.Tags[key])
 	case e == nil && !isCurrent:
 		// The member may have failed long ago, and any host may have its address by now.
-		return server, doubtAbout(m) + ", and this command does not remember it as announced"
+		return server, doubtAbout(m) + ", and this command has no record of it being announced"
 	case e == nil:
 		e = new(entry)
 		l.Known[m.Name] = e
@@ -288,9 +288,9 @@ func (l *List) observeAbsence(now time.Time, v View, e *entry) {
 	case e.Left || wasPruned:
 		e.Left, e.doubt = true, "the member has left or was pruned"
 	case len(v.Members) == 0:
-		e.doubt = "the agent does not respond"
+		e.doubt = "the agent is not responding"
 	default:
-		e.doubt = "the agent does not know the member"
+		e.doubt = "the member is not in the agent's list"
 	}
 	if l.Unchecked && v.Trusted && !v.mayBeJoining(now, e.Seen) {
 		// The agent has joined without finding the member, and no check could keep it.
@@ -361,7 +361,7 @@ func (l *List) reservesOutnumber(now time.Time) bool {
 func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, reason string) {
 	switch {
 	case e.isBusy:
-		return true, "announced as down, but no other server is known to be much quicker"
+		return true, "announced as down, but no other server is known to be much faster"
 	case !e.needsCheck(), e.doubt == doubtUnanswered && e.Passes:
 		// A few lost packets must not log a new reason for every server.
 		return e.Claim == up, string(e.Claim)
