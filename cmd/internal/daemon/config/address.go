@@ -200,10 +200,10 @@ func (c Config) AdvertiseWarnings() []string {
 		addr = "0.0.0.0" + addr
 	}
 	broadcast := netip.AddrFrom4([4]byte{255, 255, 255, 255})
-	const remedy = "remove 'advertise' (-advertise), or set it to an address of this host or to its network"
+	const remedy = "remove 'advertise' (-advertise), or set it to one of this host's addresses or networks"
 	switch ip, _ := literalIP(addr); {
 	case ip.IsUnspecified():
-		return []string{fmt.Sprintf("members cannot reach this agent at %s, so it chooses another address; %s", ip, remedy)}
+		return []string{fmt.Sprintf("members cannot reach this agent at %s, so it will choose a different address; %s", ip, remedy)}
 	case ip.IsMulticast() || ip == broadcast:
 		return []string{fmt.Sprintf("members cannot reach this agent at %s; %s", ip, remedy)}
 	default:

@@ -61,8 +61,8 @@ func (c Config) stateFiles() agent.Config {
 func (c Config) ReadOnlyFiles() []string {
 	var warnings []string
 	for _, f := range []struct{ key, path, effect string }{
-		{"keyring_file", c.KeyringFile, "changes of keys (serf keys) will fail on this host"},
-		{"tags_file", c.TagsFile, "changes of tags (serf tags) will be lost at the next start"},
+		{"keyring_file", c.KeyringFile, "key changes (serf keys) will fail on this host"},
+		{"tags_file", c.TagsFile, "tag changes (serf tags) will be lost on restart"},
 		{"release_file", c.ReleaseFile, "releases (serf release) will fail on this host"},
 	} {
 		if f.path == "" || (!exists(f.path) && f.key == "keyring_file") {
@@ -81,7 +81,7 @@ func (c Config) ReadOnlyFiles() []string {
 		warnings = append(warnings, find()...)
 	}
 	if err := checkWritable(c.SnapshotPath); c.SnapshotPath != "" && err != nil {
-		warnings = append(warnings, fmt.Sprintf("%s cannot be written, so the next start may miss members and repeat events: %v",
+		warnings = append(warnings, fmt.Sprintf("%s cannot be written, so after a restart the agent may miss members and deliver events again: %v",
 			keyNamed("snapshot_path").displayName(), err))
 	}
 	return warnings

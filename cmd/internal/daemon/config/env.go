@@ -330,7 +330,7 @@ func (k key) envMistake(text string) string {
 	case isQuoted(strings.TrimSpace(text)) && k.name != "event_handlers": // a shell removes those
 		return "is in quotation marks, which are part of the value; remove them, for example from the environment file"
 	case strings.Contains(text, " #") && !k.secret && k.name != "event_handlers":
-		return "seems to end with a comment, which is part of the value; put the comment on a line of its own"
+		return "seems to end with a comment, which is part of the value; put the comment on its own line"
 	case k.kind() == kindTags && !strings.HasPrefix(strings.TrimSpace(text), "{"):
 		list, _ := parseList(text, false)
 		return tagsMistake(list)

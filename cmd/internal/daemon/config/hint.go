@@ -33,12 +33,12 @@ func withHints(err error, hints ...string) error {
 // typeHint returns how to write a value of k.
 func typeHint(k key) string {
 	form := map[kind]string{
-		kindText:     "a text in quotation marks",
+		kindText:     "a string in quotation marks",
 		kindBool:     "true or false, without quotation marks",
 		kindNumber:   "a number of up to 9 digits, without quotation marks",
-		kindDuration: `a text with a unit, such as "30s"`,
-		kindTags:     `an object whose values have quotation marks, such as {"port_http": "80"}`,
-		kindList:     "a list of texts, such as " + cmp.Or(listExamples[k.name], `["a", "b"]`),
+		kindDuration: `a string with a unit, such as "30s"`,
+		kindTags:     `an object with quoted values, such as {"port_http": "80"}`,
+		kindList:     "a list of strings, such as " + cmp.Or(listExamples[k.name], `["a", "b"]`),
 	}[k.kind()]
 	return fmt.Sprintf("write '%s' as %s", k.name, form)
 }
@@ -86,7 +86,7 @@ func listHint(value any) string {
 	if len(list) == 0 {
 		return ""
 	}
-	return "this is a keyring file: name it with 'keyring_file' (-keyring-file), and keep it outside of the directory of -config-dir"
+	return "this is a keyring file: pass it with 'keyring_file' (-keyring-file), and keep it out of the -config-dir directory"
 }
 
 // tagsHint returns a hint if the file has no known keys: an object that contains only strings is a
@@ -97,5 +97,5 @@ func tagsHint(members map[string]any) string {
 			return ""
 		}
 	}
-	return "if this is a tags file, name it with 'tags_file' (-tags-file), and keep it outside of the directory of -config-dir"
+	return "if this is a tags file, pass it with 'tags_file' (-tags-file), and keep it out of the -config-dir directory"
 }

@@ -24,7 +24,7 @@ const warningsMax = 10
 // firstWarnings limits warnings to warningsMax.
 func firstWarnings(warnings []string) []string {
 	if n := len(warnings) - warningsMax; n > 0 {
-		return append(warnings[:warningsMax], fmt.Sprintf("%d more warnings of this kind are not shown; correct the others first", n))
+		return append(warnings[:warningsMax], fmt.Sprintf("%d more warnings of this kind are not shown; fix the ones above first", n))
 	}
 	return warnings
 }
@@ -49,11 +49,11 @@ func ignoredText(path string, content []byte) []string {
 	remedy := "remove it"
 	switch rest[0] {
 	case '{':
-		remedy = "put all keys into one object, or this object into a file of its own"
+		remedy = "put all keys into one object, or move this object to its own file"
 	case ',', '"', '}':
-		remedy = "look for one } too many before it"
+		remedy = "look for an extra } before it"
 	}
-	return append(warnings, fmt.Sprintf("%s: ignoring the text from line %d, column %d%s, because the JSON object has ended; %s",
+	return append(warnings, fmt.Sprintf("%s: ignoring the text from line %d, column %d%s, because it comes after the end of the JSON object; %s",
 		w.path, line, column, keysIn(rest), remedy))
 }
 
@@ -87,7 +87,7 @@ const depthMax = 2
 func (w *jsonWalk) value(name string, depth int) bool {
 	token, err := w.decoder.Token()
 	if n, ok := token.(float64); ok && n != math.Trunc(n) {
-		w.warn("ignoring the fraction of %q; write a whole number", name)
+		w.warn("ignoring the fractional part of %q; write a whole number", name)
 	}
 	open, nested := token.(json.Delim)
 	if err != nil || !nested || depth > depthMax {
@@ -101,7 +101,7 @@ func (w *jsonWalk) value(name string, depth int) bool {
 			}
 			name, _ = token.(string)
 			if seen[name] {
-				w.warn("%q is repeated, so its earlier value is ignored; write it once", name)
+				w.warn("%q appears more than once, so its earlier value is ignored; set it only once", name)
 			}
 			seen[name] = true
 		}
@@ -152,13 +152,13 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings, misnamed []s
 		looksLikeConfig := slices.ContainsFunc(configSuffixes, func(s string) bool { return strings.HasSuffix(strings.ToLower(name), s) })
 		if !isDir(path) && (looksLikeConfig || len(read) == 0) {
 			misnamed = append(misnamed, path)
-			warnings = append(warnings, fmt.Sprintf("ignoring %s, because only *.json files of a directory are read; "+
-				"if it is a configuration, write it in JSON and rename it", journal.QuoteUnprintable(path)))
+			warnings = append(warnings, fmt.Sprintf("ignoring %s, because only *.json files in a directory are read; if "+
+				"it is a configuration file, convert it to JSON and rename it", journal.QuoteUnprintable(path)))
 		} else if filepath.Ext(name) == "" && isJSON(path) {
 			misnamed = append(misnamed, path) // without a warning, because it may be another program's
 		} else if inner, _ := filesOf(path); isDir(path) && len(slices.DeleteFunc(inner, isOwn)) > 0 {
 			warnings = append(warnings, fmt.Sprintf("ignoring the *.json files in %s, because subdirectories are not read; "+
-				"if they are configurations, add a -config-dir for them", journal.QuoteUnprintable(path)))
+				"if they are configuration files, add a -config-dir for them", journal.QuoteUnprintable(path)))
 		}
 	}
 	return firstWarnings(warnings), misnamed
@@ -198,12 +198,12 @@ func (c Config) ignoredValues(files, overrides []Layer) (warnings []string) {
 		case k.protects && inOverride:
 			// Either another source has the protection, or the start fails.
 		case k.secret:
-			warnings = append(warnings, fmt.Sprintf("ignoring %s because it is empty; check for a variable that is not set, or remove it", k.displayName()))
+			warnings = append(warnings, fmt.Sprintf("ignoring %s because it is empty; check for an unset variable, or remove it", k.displayName()))
 		case k.kind() == kindList && effective.Len() > 0:
-			warnings = append(warnings, fmt.Sprintf("ignoring the empty list of %s, because lists are appended; remove the earlier elements where they are set",
+			warnings = append(warnings, fmt.Sprintf("ignoring the empty list for %s, because lists are appended; remove the earlier elements where they are set",
 				k.displayName()))
 		case k.kind() != kindList && !effective.IsZero():
-			warnings = append(warnings, fmt.Sprintf("ignoring the value %q of %s, which means \"not set\", so %q applies; remove it, or write another value",
+			warnings = append(warnings, fmt.Sprintf("ignoring the value %q of %s, which means \"not set\", so %q applies; remove it, or set a different value",
 				fmt.Sprint(last), k.displayName(), fmt.Sprint(effective.Interface())))
 		}
 	}

@@ -44,11 +44,11 @@ func (c Config) LoadKeys(key []byte) (keys [][]byte, create bool, err error) {
 	if key == nil || slices.ContainsFunc(ring.Keys(), isKey) {
 		return ring.Keys(), false, nil
 	}
-	remedy := fmt.Sprintf("to use the configured key, delete %s once serf keys -rotate has given it to the other members; "+
-		"otherwise restore the key of the cluster", c.KeyringFile)
+	remedy := fmt.Sprintf("to use the configured key, delete %s once serf keys -rotate has distributed the key to the other "+
+		"members; otherwise restore the cluster's key", c.KeyringFile)
 	switch isNew, isKnown := lastrun.IsNewKey(c.KeyringFile, key); {
 	case isNew:
-		return nil, false, withHints(errors.New("the configured encryption key is new, and is not in the keyring file"), remedy)
+		return nil, false, withHints(errors.New("the configured encryption key is new and is not in the keyring file"), remedy)
 	case !isKnown && !c.EncryptKeySeeds:
 		// HashiCorp Serf cannot have started with both, so one of them was added since.
 		return nil, false, withHints(scriptError("Encryption key not allowed while using a keyring"),
@@ -94,7 +94,7 @@ func readKeyring(path string) (*agent.Keyring, error) {
 		return ring, nil
 	}
 	if text, readErr := file.ReadText(path, secretBytesMax); readErr == nil && isKey(strings.TrimSpace(string(text))) {
-		err = withHints(err, "this file contains a key, not a keyring: name it with 'encrypt_key_file' (-encrypt-file)")
+		err = withHints(err, "this file contains a key, not a keyring: pass it with 'encrypt_key_file' (-encrypt-file)")
 	}
 	return nil, err
 }

@@ -17,8 +17,8 @@ var keys = []key{
 	{name: "advertise", flag: "advertise", value: "address",
 		field: func(c *Config) any { return &c.Advertise },
 		help: "Address to advertise to other members, or a network such as 10.0.0.0/24 from " +
-			"which to pick this host's address. Default: the bind address. An address without a " +
-			"port uses 7946; a network uses the -bind port."},
+			"which to pick this host's address. Default: the bind address. An address without a port uses " +
+			"7946, or the bound port if -bind has port 0; a network uses the -bind port."},
 	{name: "interface", flag: "iface", value: "name",
 		field: func(c *Config) any { return &c.Interface },
 		help: "Network interface to bind to. Uses its first address that is not link-local, or " +
@@ -238,7 +238,7 @@ var keys = []key{
 		help: "Script to run for matching events. Can be repeated. Filters are member-join, " +
 			"member-leave, member-failed, member-update, member-reap, user, user:NAME, query, " +
 			"query:NAME, run:NAME (only for signed requests from serf run), release:SERVICE " +
-			"(only for serf release), value:NAME (for a value of serf values) and *."},
+			"(only for serf release), value:NAME (for a value set with serf values) and *."},
 	{name: "allowed_signers_file", flag: "allowed-signers-file", value: "path", reloadable: true, redact: redactUnlessNew,
 		field: func(c *Config) any { return &c.AllowedSignersFile },
 		help: "File that lists the SSH keys allowed to start run:NAME and release:SERVICE " +

@@ -46,14 +46,14 @@ func Load(paths []string, overrides ...Layer) (Config, error) {
 	c.SwitchedOff = switchedOff(layers, overrides)
 	for _, f := range inputs {
 		if len(f.warnings) > 0 {
-			c.skipped = append(c.skipped, protectionsIn(f.path, "write the setting once, before the } that ends the JSON object")...)
+			c.skipped = append(c.skipped, protectionsIn(f.path, "put the setting once, before the } that closes the JSON object")...)
 		}
 	}
 	for _, path := range paths {
 		warnings, misnamed := c.ignoredFiles(path, paths)
 		ignored = append(ignored, warnings...)
 		for _, path := range misnamed {
-			c.skipped = append(c.skipped, protectionsIn(path, "write that file in JSON and end its name with .json, or move it away")...)
+			c.skipped = append(c.skipped, protectionsIn(path, "convert that file to JSON and give it a .json extension, or move it elsewhere")...)
 		}
 	}
 	c.Ignored = append(ignored, c.ignoredValues(layers, overrides)...)

@@ -24,7 +24,7 @@ import (
 // "problem; remedy". None quotes a secret. Call it after Secrets.Fill.
 func (c Config) InputWarnings() []string {
 	const others = 2 // the looks before those of the join addresses
-	found, late := runLooks("files of the configuration", slices.Concat(
+	found, late := runLooks("the files named in the configuration", slices.Concat(
 		[]look{c.tagMistakes, lookAt("the tokens file", "tokens "+c.AuthTokensFile, c.tokenMistakes)},
 		joinLooks("start_join", c.StartJoin), joinLooks("retry_join", c.RetryJoin)))
 	tags, tokens, joins := found[0], found[1], found[others:]
@@ -63,7 +63,7 @@ func (c Config) unusedKeys() (warnings []string) {
 	}
 	for _, h := range c.EventHandlers {
 		if text := strings.TrimSpace(h); text == "" || strings.Index(text, "=") == len(text)-1 {
-			warnings = append(warnings, fmt.Sprintf("'event_handlers' has %q, which names no script; add one, or remove the entry", h))
+			warnings = append(warnings, fmt.Sprintf("'event_handlers' contains %q, which does not specify a script; add one, or remove the entry", h))
 		}
 	}
 	if c.MsgpackUseNewTimeFormat {
@@ -95,7 +95,7 @@ func textMistake(text string) string {
 	case isQuoted(text):
 		return "is in quotation marks, which are part of the value; remove them"
 	case addrlist.IsTemplate(text):
-		return "contains a variable that was not replaced; write its value"
+		return "contains an unexpanded variable; replace it with its value"
 	case strings.TrimSpace(text) != text:
 		return "begins or ends with a space, which is part of the value; remove it"
 	case strings.ContainsFunc(text, isInvisible):
@@ -138,10 +138,10 @@ func (c Config) textMistakes() (warnings []string) {
 		case k.secret && !isQuoted(*text) && addrlist.IsTemplate(*text) && !strings.ContainsAny(*text, "})"):
 			mistake = "" // any character can be part of a token
 		case (k.name == "bind" || k.name == "advertise") && isAddressTemplate(*text):
-			mistake = "contains a template, which is not evaluated; remove it, and name the interface with 'interface' (-iface), " +
+			mistake = "contains a template, which is not evaluated; remove it, and specify the interface with 'interface' (-iface), " +
 				"or the network with 'advertise' (-advertise)"
 		case k.isPath() && strings.HasPrefix(*text, "~"):
-			mistake = "begins with ~, which only a shell replaces; write the full path"
+			mistake = "begins with ~, which only a shell expands; use the full path"
 		}
 		if mistake != "" {
 			warnings = append(warnings, k.displayName()+" "+mistake)
@@ -192,9 +192,9 @@ func (c Config) tagMistakes() []string {
 	tags, warnings := start.tags, start.warnings
 	for _, name := range slices.Sorted(maps.Keys(tags)) {
 		if mistake := textMistake(name); mistake != "" {
-			warnings = append(warnings, fmt.Sprintf("the name of the tag %q %s", name, mistake))
+			warnings = append(warnings, fmt.Sprintf("the tag name %q %s", name, mistake))
 		} else if strings.ContainsAny(name, addrlist.Quotes) {
-			warnings = append(warnings, fmt.Sprintf("the name of the tag %q contains a quotation mark; remove it", name))
+			warnings = append(warnings, fmt.Sprintf("the tag name %q contains a quotation mark; remove it", name))
 		} else if mistake := textMistake(tags[name]); mistake != "" {
 			warnings = append(warnings, fmt.Sprintf("the tag %q %s", name, mistake))
 		} else if value := tags[name]; len(value) > 1 && strings.LastIndex(value, "=") == 0 {
@@ -220,7 +220,7 @@ func joinMistakes(name, addr string) []string {
 		return nil
 	}
 	if mistake := addrlist.Mistake(addr); mistake != "" {
-		return []string{fmt.Sprintf("'%s': %s cannot work: %s", name, addrlist.Describe(addr), mistake)}
+		return []string{fmt.Sprintf("'%s': %s is invalid: %s", name, addrlist.Describe(addr), mistake)}
 	}
 	source, isLocal := addrlist.ParseSource(addr)
 	if !isLocal || source.IsProgram() {
@@ -248,7 +248,7 @@ func lineMistakes(prefix string, source addrlist.Source) (warnings []string) {
 			mistake = "it is not an address; write HOST or HOST:PORT"
 		}
 		if mistake != "" {
-			warnings = append(warnings, fmt.Sprintf("%s: line %d cannot work: %s", prefix, e.Line, mistake))
+			warnings = append(warnings, fmt.Sprintf("%s: line %d is invalid: %s", prefix, e.Line, mistake))
 		}
 	}
 	return warnings
@@ -296,5 +296,5 @@ func (c Config) tokenMistakes() []string {
 			return nil
 		}
 	}
-	return []string{keyNamed("auth_tokens_file").displayName() + " has no token yet; add a line of the form ROLE NAME TOKEN"}
+	return []string{keyNamed("auth_tokens_file").displayName() + " does not contain any tokens yet; add a line of the form ROLE NAME TOKEN"}
 }

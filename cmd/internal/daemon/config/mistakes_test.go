@@ -53,13 +53,13 @@ func checkInputs(t *testing.T, inputs ...input) {
 
 func TestIgnoredTextOfFilesCausesWarnings(t *testing.T) {
 	checkInputs(t,
-		inFile(`{"tags": {"role": "web"}}, "encrypt_key": "hunter2"}`, "line 1, column 26 (with 'encrypt_key'), because the JSON object has ended; look for one }"),
-		inFile("{}\r\n\r\n {\"rpc_auth\": \"hunter2\"}\r\n", "line 3, column 2 (with 'rpc_auth'), because the JSON object has ended; put all keys into one"),
+		inFile(`{"tags": {"role": "web"}}, "encrypt_key": "hunter2"}`, "line 1, column 26 (with 'encrypt_key'), because it comes after the end of the JSON object; look for an extra }"),
+		inFile("{}\r\n\r\n {\"rpc_auth\": \"hunter2\"}\r\n", "line 3, column 2 (with 'rpc_auth'), because it comes after the end of the JSON object; put all keys into one"),
 		inFile(`null hunter2`, "line 1, column 6, because"),
 		inFile("{\"rpc_auth\": \"hunter2\",\n\"rpc_auth\": \"x\"}", `line 2: "rpc_auth" is repeated`),
 		inFile(`{"tags": {"a": "1", "a": "2"}}`, `"a" is repeated`),
 		inFile(`{"tags": {`+strings.Repeat(`"a": "1", `, 1000)+`"a": "2"}}`, "990 more warnings"),
-		inFile(`{"protocol": 4.5}`, `ignoring the fraction of "protocol"`),
+		inFile(`{"protocol": 4.5}`, `ignoring the fractional part of "protocol"`),
 		inFile(`{"tags": {"bind": "x", "empty": "", "size": "5\""}, "bind": "127.0.0.1", "retry_join": [], "role": ""}`+"\n\n", ""),
 		input{files: map[string]string{"d/serf.conf": "", "d/a.json": "{}"}, want: "serf.conf, because only *.json"},
 		input{files: map[string]string{"d/B.JSON": "", "d/a.json": "{}"}, want: "B.JSON"},
@@ -71,7 +71,7 @@ func TestIgnoredTextOfFilesCausesWarnings(t *testing.T) {
 		input{files: map[string]string{"tags": `{"a": "1", "a": "2 "}`}, flags: Layer{"tags_file": "tags"}, want: `"a" is repeated`},
 		input{files: map[string]string{"token": "# ci\nhunter2\n"}, flags: Layer{"rpc_auth_file": "token"}, want: "has several lines"},
 		input{files: map[string]string{"token": `"hunter2"`}, flags: Layer{"rpc_auth_file": "token"}, want: "in quotation marks"},
-		input{files: map[string]string{"list": "a\n\nhunter2,b\n"}, flags: Layer{"retry_join": []string{"file:list"}}, want: "line 3 cannot work: it seems"},
+		input{files: map[string]string{"list": "a\n\nhunter2,b\n"}, flags: Layer{"retry_join": []string{"file:list"}}, want: "line 3 is invalid: it seems"},
 		input{files: map[string]string{"list": "dns+hunter2\n"}, flags: Layer{"retry_join": []string{"file:list"}}, want: "cannot contain other lists"},
 	)
 }
@@ -88,7 +88,7 @@ func TestValuesWithoutEffectCauseWarnings(t *testing.T) {
 		inFile(`{"role": "db", "tags": {"role": "web"}}`, `ignoring the tag role="web"`),
 		inFile(`{"dns_ttl": "1s"}`, "'dns_ttl' (-dns-ttl) has no effect without 'dns_addr'"),
 		inFile(`{"replay_on_join": true}`, ""), // it also applies when a member joins this agent
-		inFile(`{"event_handlers": ["user:deploy="]}`, `has "user:deploy=", which names no script`),
+		inFile(`{"event_handlers": ["user:deploy="]}`, `contains "user:deploy=", which does not specify a script`),
 		inFile(`{"http_tls_client_ca": "ca"}`, "without 'http_addr'"),
 		inFile(`{"rpc_socket_uids": ["0"]}`, "without a unix:// address"),
 		inFile(`{"retry_max_attempts": 3, "start_join": ["a"]}`, "without 'retry_join'"),
@@ -109,10 +109,10 @@ func TestValuesWithoutEffectCauseWarnings(t *testing.T) {
 func TestImpossibleValuesGetTheirDefaults(t *testing.T) {
 	checkInputs(t,
 		inFile(`{"reconnect_timeout": "-1s"}`, `ignoring the value "-1s" of 'reconnect_timeout' (-reconnect-timeout), because it is negative`),
-		inFile(`{"retry_join": ["a"], "retry_max_attempts": -1}`, "write 0 for no limit"),
-		inFile(`{"statsd_addr": "127.0.0.1"}`, "write HOST:8125"),
+		inFile(`{"retry_join": ["a"], "retry_max_attempts": -1}`, "use 0 for no limit"),
+		inFile(`{"statsd_addr": "127.0.0.1"}`, "as in HOST:8125"),
 		inFile(`{"query_size_limit": 1e12}`, ""),
-		input{files: map[string]string{"tokens": "# none\n\n"}, flags: Layer{"auth_tokens_file": "tokens"}, want: "has no token yet"},
+		input{files: map[string]string{"tokens": "# none\n\n"}, flags: Layer{"auth_tokens_file": "tokens"}, want: "does not contain any tokens yet"},
 		input{files: map[string]string{"tokens": "read ci hunter2\n"}, flags: Layer{"auth_tokens_file": "tokens"}},
 	)
 }
@@ -121,7 +121,7 @@ func TestMistakesInVariablesCauseWarnings(t *testing.T) {
 	for env, want := range map[string]string{
 		`SERF_AGENT_TAGS="role=web,dc=east"`: "SERF_AGENT_TAGS is in quotation marks",
 		`SERF_AGENT_RPC_AUTH='hunter2'`:      "SERF_AGENT_RPC_AUTH is in quotation marks",
-		`SERF_AGENT_TAGS=role = web`:         `the name of the tag "role " begins or ends with a space`,
+		`SERF_AGENT_TAGS=role = web`:         `the tag name "role " begins or ends with a space`,
 		`SERF_AGENT_TAGS=role="web"`:         `the tag "role" is in quotation marks`,
 		`SERF_AGENT_TAGS=role=web dc=east`:   `several tags in the value of "role"`,
 		`SERF_AGENT_TAGS=role=web,role=db`:   `sets "role" more than once`,
@@ -130,7 +130,7 @@ func TestMistakesInVariablesCauseWarnings(t *testing.T) {
 		`serf_agent_bind=a`:                  "did you mean SERF_AGENT_BIND?",
 
 		`SERF_AGENT_RETRY_JOIN=exec:/bin/list --filters Name=role,hunter2`: "which ends the command; write a JSON array",
-		`SERF_AGENT_RETRY_JOIN=exec:/bin/list a,Values=hunter2`:            `"Values=..." cannot work`,
+		`SERF_AGENT_RETRY_JOIN=exec:/bin/list a,Values=hunter2`:            `"Values=..." is invalid`,
 		`SERF_AGENT_RETRY_JOIN=["exec:/bin/list a,b", "c"]`:                "",
 		`SERF_AGENT_RETRY_JOIN=exec:/bin/list web,10.0.0.1,dns+a`:          "",
 		`SERF_AGENT_TAGS={"dn": "ou=a,dc=b"}`:                              "",
@@ -253,6 +253,6 @@ func TestAddressTemplateLeadsToTheInterface(t *testing.T) {
 	checkInputs(t,
 		input{flags: Layer{"bind": `{{ GetInterfaceIP "eth0" }}`}, want: "(-iface)"},
 		input{flags: Layer{"advertise": "{{GetPrivateIP}}:7946"}, want: "(-iface)"},
-		input{flags: Layer{"bind": "{{ ansible_host }}"}, want: "write its value"},
+		input{flags: Layer{"bind": "{{ ansible_host }}"}, want: "replace it with its value"},
 	)
 }

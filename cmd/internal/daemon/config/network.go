@@ -31,7 +31,7 @@ func parseNetwork(text string) (netip.Prefix, error) {
 	if err != nil {
 		err = fmt.Errorf("%q is not a network: want a form such as 10.0.0.0/24 or fd00::/64", text)
 		if _, length, _ := strings.Cut(text, "/"); strings.Contains(length, ":") && !strings.HasPrefix(length, "/") {
-			err = withHints(err, "remove the port, because a network means the port of 'bind' (-bind)")
+			err = withHints(err, "remove the port, because a network always uses the port from 'bind' (-bind)")
 		}
 		return netip.Prefix{}, err
 	}
@@ -68,7 +68,7 @@ func (c Config) resolveNetwork(bind netip.AddrPort) (netip.AddrPort, error) {
 	}
 	if err := hostaddr.CheckBound(bind.Addr(), network); err != nil {
 		return netip.AddrPort{}, withHints(err,
-			"remove 'bind' (-bind) and 'interface' (-iface), or set 'advertise' (-advertise) to the network of that address")
+			"remove 'bind' (-bind) and 'interface' (-iface), or set 'advertise' (-advertise) to that address's network")
 	}
 	addr, _ := hostaddr.Choose(bind, network, c.previousAddr) // see networkWarnings
 	return addr, nil
@@ -92,7 +92,7 @@ func (c Config) matchNetwork() error {
 
 // networkWarnings returns a warning if a start would fail now because of the advertised network.
 func (c Config) networkWarnings() []string {
-	remedy := "bring up the interface of that network, or correct 'advertise' (-advertise)"
+	remedy := "bring up the interface for that network, or fix 'advertise' (-advertise)"
 	err := c.matchNetwork()
 	if err == nil {
 		return nil
@@ -137,8 +137,8 @@ func missingLengthWarnings(ip netip.Addr) []string {
 	}
 	for _, a := range list {
 		if network := a.Prefix.Masked(); network.Addr() == ip && network.Bits() <= lengthMax {
-			return []string{fmt.Sprintf("the advertised address %v is not an address of this host, "+
-				"but that of its network on %s; add the prefix length: set 'advertise' (-advertise) to %v",
+			return []string{fmt.Sprintf("the advertised address %v is not a host address but the "+
+				"address of the network on %s; add the prefix length: set 'advertise' (-advertise) to %v",
 				ip, a.Interface.Name, network)}
 		}
 	}
@@ -148,15 +148,15 @@ func missingLengthWarnings(ip netip.Addr) []string {
 // misplacedHint returns a hint if text, the rejected value of the key called name, suits another
 // one of the keys that select the agent's address.
 func (c Config) misplacedHint(name, text string) string {
-	onlyRemove := fmt.Sprintf("remove %s, because 'advertise' (-advertise) already names that network", keyNamed(name).displayName())
+	onlyRemove := fmt.Sprintf("remove %s, because 'advertise' (-advertise) already specifies that network", keyNamed(name).displayName())
 	if network, err := netip.ParsePrefix(text); err == nil {
 		if network.Masked() == c.network() {
 			return onlyRemove
 		}
-		return fmt.Sprintf("remove %s, and name the network with 'advertise' (-advertise=%v)", keyNamed(name).displayName(), network.Masked())
+		return fmt.Sprintf("remove %s, and specify the network with 'advertise' (-advertise=%v)", keyNamed(name).displayName(), network.Masked())
 	}
 	if _, isAddr := literalIP(text); isAddr && name == "interface" {
-		return "name an address with 'bind' (-bind), or its network with 'advertise' (-advertise)"
+		return "specify an address with 'bind' (-bind), or its network with 'advertise' (-advertise)"
 	}
 	if host, _, err := net.SplitHostPort(text); err == nil {
 		text = host
@@ -179,6 +179,6 @@ func (c Config) misplacedHint(name, text string) string {
 		}
 		break
 	}
-	return fmt.Sprintf("remove the name of the interface, and name its network with 'advertise' (%s), "+
+	return fmt.Sprintf("remove the interface name, and specify its network with 'advertise' (%s), "+
 		"or the interface with 'interface' (-iface=%s)", advertise, iface.Name)
 }

@@ -100,12 +100,12 @@ func TestNetworkWithoutItsLengthIsAWarning(t *testing.T) {
 func TestMistakesWithNetworksNameTheRemedy(t *testing.T) {
 	lo := loopback(t)
 	for _, tt := range []struct{ bind, iface, advertise, want string }{
-		{"10.0.0.0/24", "", "", "hint: remove 'bind' (-bind), and name the network with 'advertise' (-advertise=10.0.0.0/24)"},
-		{"10.0.0.0/24", "", "10.0.0.0/24", "hint: remove 'bind' (-bind), because 'advertise' (-advertise) already names"},
+		{"10.0.0.0/24", "", "", "hint: remove 'bind' (-bind), and specify the network with 'advertise' (-advertise=10.0.0.0/24)"},
+		{"10.0.0.0/24", "", "10.0.0.0/24", "hint: remove 'bind' (-bind), because 'advertise' (-advertise) already specifies"},
 		{"0.0.0.0", "10.0.0.5/24", "10.0.0.0/24", "hint: remove 'interface' (-iface), because"},
 		{"fd00::/64", "", "", "(-advertise=fd00::/64)"},
-		{"0.0.0.0", "10.0.0.5/24", "", "hint: remove 'interface' (-iface), and name the network with 'advertise' (-advertise=10.0.0.0/24)"},
-		{"0.0.0.0", "10.0.0.5", "", "hint: name an address with 'bind'"},
+		{"0.0.0.0", "10.0.0.5/24", "", "hint: remove 'interface' (-iface), and specify the network with 'advertise' (-advertise=10.0.0.0/24)"},
+		{"0.0.0.0", "10.0.0.5", "", "hint: specify an address with 'bind'"},
 		{"127.0.0.1", "", absentNetwork, "listens only on 127.0.0.1, which is not in the network " + absentNetwork},
 		{"0.0.0.0", "", "10.0.0.0/24:7946", "hint: remove the port"},
 		{"0.0.0.0", "", "10.0.0.5/24", "hint: write 10.0.0.0/24 for the whole network, or 10.0.0.5 for this one address"},

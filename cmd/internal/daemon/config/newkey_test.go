@@ -12,7 +12,7 @@ import (
 
 func TestOnlyANewKeyBesideTheKeyringIsAnError(t *testing.T) {
 	const none, old, current, other = 0, 1, 2, 3
-	const isNew, isNotAllowed = "is new, and is not in the keyring file", "not allowed while using a keyring"
+	const isNew, isNotAllowed = "is new and is not in the keyring file", "not allowed while using a keyring"
 	key := func(b byte) []byte {
 		if b == none {
 			return nil

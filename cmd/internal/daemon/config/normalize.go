@@ -36,7 +36,7 @@ func (c *Config) setDefaultNodeName(hostname func() (string, error)) error {
 func (c *Config) Normalize() []string {
 	var notices []string
 	for _, name := range c.SwitchedOff {
-		notices = append(notices, fmt.Sprintf("Warning: '%s' is disabled by a later configuration file; HashiCorp Serf 0.10 ignores that", name))
+		notices = append(notices, fmt.Sprintf("Warning: '%s' is disabled by a later configuration file; HashiCorp Serf 0.10 leaves it enabled", name))
 	}
 	if c.Role != "" {
 		notices = append(notices, "Deprecation warning: 'Role' has been replaced with 'Tags'")
@@ -68,8 +68,8 @@ func (c *Config) Normalize() []string {
 // resetImpossible gives keys their defaults, with a warning in Ignored, if their values can never
 // work but do not keep HashiCorp Serf from starting.
 func (c *Config) resetImpossible() {
-	const negative = "it is negative; write a large value for no limit"
-	const noPort = "it has no port from 1 to 65535; write HOST:8125"
+	const negative = "it is negative; use a large value for no limit"
+	const noPort = "it needs a port from 1 to 65535, as in HOST:8125"
 	defaults := Default()
 	for _, v := range []struct {
 		key          string
@@ -80,8 +80,8 @@ func (c *Config) resetImpossible() {
 		{"tombstone_timeout", c.TombstoneTimeout < 0, negative},
 		{"query_size_limit", c.QuerySizeLimit < 0, negative},
 		{"query_response_size_limit", c.QueryResponseSizeLimit < 0, negative},
-		{"user_event_size_limit", c.UserEventSizeLimit < 0, "it is negative; write at most 9216"},
-		{"retry_max_attempts", c.RetryMaxAttempts < 0, "it is negative; write 0 for no limit"},
+		{"user_event_size_limit", c.UserEventSizeLimit < 0, "it is negative; use a value up to 9216"},
+		{"retry_max_attempts", c.RetryMaxAttempts < 0, "it is negative; use 0 for no limit"},
 		{"statsd_addr", telemetry.CheckStatsd(c.StatsdAddr) != nil, noPort},
 		{"statsite_addr", telemetry.CheckStatsite(c.StatsiteAddr) != nil, noPort},
 		{"snapshot_path", c.SnapshotPath == os.DevNull, "it stores nothing; remove it"},

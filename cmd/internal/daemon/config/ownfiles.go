@@ -110,8 +110,8 @@ func withoutOwnFiles(inputs []configFile, overrides []Layer) (rest []configFile,
 		case !isOwn || (isConfig && name != "tags_file"):
 			rest = append(rest, f)
 		case isConfig:
-			warnings = append(warnings, fmt.Sprintf("%s is not read as a configuration, because it is the tags file; "+
-				"if it is a configuration, give %s another path", journal.QuoteUnprintable(f.path), keyNamed(name).displayName()))
+			warnings = append(warnings, fmt.Sprintf("%s is not read as configuration, because it is the tags file; if it "+
+				"is a configuration file, set %s to a different path", journal.QuoteUnprintable(f.path), keyNamed(name).displayName()))
 		}
 	}
 	return rest, warnings
@@ -123,7 +123,7 @@ func (c Config) checkOwnFiles(inputs []configFile) (err error) {
 	own := c.ownFiles()
 	check := func(path, key, what string) {
 		if name := own.keyOf(path, key); name != "" && err == nil {
-			err = fmt.Errorf("%s would overwrite %q, which is %s; give '%s' a file of its own",
+			err = fmt.Errorf("%s would overwrite %q, which is %s; give '%s' its own file",
 				keyNamed(name).displayName(), path, what, name)
 		}
 	}
@@ -132,7 +132,7 @@ func (c Config) checkOwnFiles(inputs []configFile) (err error) {
 	}
 	for _, k := range keys {
 		if path, ok := k.field(&c).(*string); ok && k.isPath() && *path != "" {
-			check(*path, k.name, "the file of "+k.displayName())
+			check(*path, k.name, "the file for "+k.displayName())
 		}
 	}
 	return err

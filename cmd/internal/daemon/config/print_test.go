@@ -93,12 +93,12 @@ func TestHints(t *testing.T) {
 		"{\n  \"bind\": \"a\",\n}": "invalid character '}' looking for beginning of object key string\n" +
 			"hint: line 3, column 1: remove the comma before }",
 		`["MDEyMzQ1Njc4OWFiY2RlZg=="]`: "'' expected a map or struct, got \"slice\"\n" +
-			"hint: this is a keyring file: name it with 'keyring_file' (-keyring-file), and keep it outside of the directory of -config-dir",
+			"hint: this is a keyring file: pass it with 'keyring_file' (-keyring-file), and keep it out of the -config-dir directory",
 		`["web"]`: "'' expected a map or struct, got \"slice\"",
 		`{"dc":"east"}`: "decoding failed due to the following error(s):\n\n'agent.Config' has invalid keys: dc\n" +
-			"hint: if this is a tags file, name it with 'tags_file' (-tags-file), and keep it outside of the directory of -config-dir",
+			"hint: if this is a tags file, pass it with 'tags_file' (-tags-file), and keep it out of the -config-dir directory",
 		`{"role":"web","dc":"east"}`: "decoding failed due to the following error(s):\n\n'agent.Config' has invalid keys: dc\n" +
-			"hint: if this is a tags file, name it with 'tags_file' (-tags-file), and keep it outside of the directory of -config-dir",
+			"hint: if this is a tags file, pass it with 'tags_file' (-tags-file), and keep it out of the -config-dir directory",
 		`{"retry_interval":"30"}`: "time: missing unit in duration \"30\"\nhint: 'retry_interval' must be a duration such as 500ms, 30s or 1h30m",
 	} {
 		if _, err := decode([]byte(content)); err == nil || err.Error() != want {

@@ -38,7 +38,7 @@ func (c Config) CheckProtections(flags Layer, environ, unread []string) error {
 			continue
 		}
 		if flags[k.name] != nil {
-			fail("-"+k.flag+" is empty or ignored", fmt.Sprintf("check for a variable that is not set, or a stray argument "+
+			fail("-"+k.flag+" is empty or ignored", fmt.Sprintf("check for an unset variable, or a stray argument "+
 				`before the flag; if it is optional, write ${VALUE:+-%s="$VALUE"}`, k.flag))
 		}
 		for _, v := range environ {

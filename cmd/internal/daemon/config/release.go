@@ -27,7 +27,7 @@ func (c Config) releaseErrors() (errs []error) {
 	for _, service := range c.ReleaseServices() {
 		needs := func(what string) { errs = append(errs, fmt.Errorf("%s%s needs %s", releasePrefix, service, what)) }
 		if !slices.ContainsFunc(c.Checks, func(text string) bool { return strings.HasPrefix(text, service+"=") }) {
-			needs(fmt.Sprintf("a check with the name %q in 'checks' (-check)", service))
+			needs(fmt.Sprintf("a check named %q in 'checks' (-check)", service))
 		}
 		if c.ReleaseFile == "" {
 			needs("release_file, such as /var/lib/serf/releases.json")

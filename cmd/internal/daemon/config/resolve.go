@@ -114,7 +114,7 @@ func (r *Resolved) resolveEncryption(c Config) (errs problems) {
 		if r.Key, err = base64.StdEncoding.DecodeString(c.EncryptKey); err != nil {
 			hint := ""
 			if strings.HasPrefix(c.EncryptKey, "[") {
-				hint = "\nhint: this is a keyring, not a key: name its file with 'keyring_file' (-keyring-file)"
+				hint = "\nhint: this is a keyring, not a key: pass the file with 'keyring_file' (-keyring-file)"
 			}
 			errs.fail("Invalid encryption key: %w%s", err, hint)
 		}

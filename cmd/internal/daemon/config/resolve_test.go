@@ -57,7 +57,7 @@ func TestResolveErrors(t *testing.T) {
 		{"key", func(c *Config) { c.EncryptKey = "ab!" }, "Invalid encryption key: illegal base64 data at input byte 2"},
 		{"keyring as a key", func(c *Config) { c.EncryptKey = `["MDEyMzQ1Njc4OWFiY2RlZg=="]` },
 			"Invalid encryption key: illegal base64 data at input byte 0\n" +
-				"hint: this is a keyring, not a key: name its file with 'keyring_file' (-keyring-file)"},
+				"hint: this is a keyring, not a key: pass the file with 'keyring_file' (-keyring-file)"},
 		{"cipher", func(c *Config) { c.EncryptCipher = "rot13" },
 			`Invalid encryption cipher: unknown cipher "rot13": it must be aes-gcm or xchacha20-poly1305`},
 		{"profile", func(c *Config) { c.Profile = "moon" }, "Unknown profile: moon"},
@@ -278,7 +278,7 @@ func TestLoadKeys(t *testing.T) {
 			err: "Failed to decode keyring file: json: cannot unmarshal object into Go value of type []string"},
 		{name: "key", keyring: "gossip.key", err: "Failed to decode keyring file: invalid character 'M' looking for beginning of value\n" +
 			"hint: line 1, column 1: the file is not in JSON\n" +
-			"hint: this file contains a key, not a keyring: name it with 'encrypt_key_file' (-encrypt-file)"},
+			"hint: this file contains a key, not a keyring: pass it with 'encrypt_key_file' (-encrypt-file)"},
 		{name: "base64", keyring: "base64.json", err: "Failed to decode key from keyring: illegal base64 data at input byte 0"},
 		{name: "size", keyring: "size.json", err: "Failed to restore keyring: key size must be 16, 24 or 32 bytes"},
 		{name: "tags", tagsFile: "t", err: "Tags config not allowed while using tag files"},

@@ -139,10 +139,10 @@ func (s *Secrets) useEnv(target key, name, value string) (string, []string) {
 	case value == "" || name == target.env:
 		return value, nil
 	case !isKey(value):
-		return "", []string{"ignoring environment variable " + name + " because it contains no encryption key"}
+		return "", []string{"ignoring environment variable " + name + " because it does not contain an encryption key"}
 	}
 	s.oldEnv = true
-	return value, []string{fmt.Sprintf("gossip is encrypted with the key in the environment variable %s, which other programs use, too; "+
+	return value, []string{fmt.Sprintf("gossip is encrypted with the key in the environment variable %s, which other programs also use; "+
 		"rename it to %s, or remove it if it is not for this agent", name, target.env)}
 }
 
@@ -184,7 +184,7 @@ func fileWarningsFor(user int, path string) []string {
 	}
 	remedy := "run chmod o-rwx " + journal.ShellWord(path)
 	if user != 0 && user != owner(info) { // the agent itself may be one of the others
-		remedy = fmt.Sprintf("run chgrp GROUP %s && chmod 0640 %[1]s, with the group of the agent", journal.ShellWord(path))
+		remedy = fmt.Sprintf("run chgrp GROUP %s && chmod 0640 %[1]s, where GROUP is the agent's group", journal.ShellWord(path))
 	}
 	return []string{fmt.Sprintf("%s contains a secret and is readable by all users (mode %#o); %s", path, info.Mode().Perm(), remedy)}
 }

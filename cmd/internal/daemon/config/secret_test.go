@@ -163,13 +163,13 @@ func TestEncryptKeyVariableOfOtherProgramsIsIgnored(t *testing.T) {
 		name, env, configured, want, warning string
 		hidden                               bool
 	}{
-		{name: "meaningless", env: "none", warning: "ignoring environment variable SERF_ENCRYPT_KEY because it contains no encryption key"},
+		{name: "meaningless", env: "none", warning: "ignoring environment variable SERF_ENCRYPT_KEY because it does not contain an encryption key"},
 		{name: "meaningless beside a key", env: "none", configured: key, want: key},
 		{name: "passed on to -encrypt", env: key, configured: key, want: key},
 		{name: "another key", env: other, configured: key, want: key,
 			warning: "ignoring environment variable SERF_ENCRYPT_KEY because the configuration sets 'encrypt_key' (-encrypt)"},
 		{name: "a key", env: key, want: key, hidden: true,
-			warning: "gossip is encrypted with the key in the environment variable SERF_ENCRYPT_KEY, which other programs use, too; " +
+			warning: "gossip is encrypted with the key in the environment variable SERF_ENCRYPT_KEY, which other programs also use; " +
 				"rename it to SERF_AGENT_ENCRYPT_KEY, or remove it if it is not for this agent"},
 	} {
 		s := Secrets{Env: environment("SERF_ENCRYPT_KEY", tt.env)}

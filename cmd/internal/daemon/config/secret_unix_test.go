@@ -18,7 +18,7 @@ func TestRemedyForAnOpenSecretKeepsTheAccessOfTheAgent(t *testing.T) {
 	testutil.Require(t, os.Chmod(path, 0o644))
 	for user, want := range map[int]string{
 		os.Geteuid():     "; run chmod o-rwx " + path,
-		os.Geteuid() + 1: "; run chgrp GROUP " + path + " && chmod 0640 " + path + ", with the group of the agent",
+		os.Geteuid() + 1: "; run chgrp GROUP " + path + " && chmod 0640 " + path + ", where GROUP is the agent's group",
 	} {
 		if got := fileWarningsFor(user, path); len(got) != 1 || !strings.HasSuffix(got[0], want) {
 			t.Errorf("user %d: got %q, want %q", user, got, want)

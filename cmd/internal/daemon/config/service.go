@@ -23,7 +23,7 @@ func (c Config) serviceErrors() []error {
 		errs = append(errs, fmt.Errorf("invalid check_interval %v: want at least %v", c.CheckInterval, check.IntervalMin))
 	}
 	if len(checks) > 0 && c.Protocol < membership.ProtocolWithTags {
-		errs = append(errs, fmt.Errorf("checks need tags, which protocol %d does not have; remove 'protocol'", c.Protocol))
+		errs = append(errs, fmt.Errorf("checks need tags, which protocol %d does not support; remove 'protocol'", c.Protocol))
 	}
 	return errs
 }
@@ -50,7 +50,7 @@ func (c Config) ServiceWarnings() (warnings []string) {
 			return warnings
 		})
 	}
-	warnings = allWarnings("programs of checks", looks)
+	warnings = allWarnings("the check programs", looks)
 	names := make([]string, len(c.Checks))
 	for i, text := range c.Checks {
 		names[i], _, _ = strings.Cut(text, "=")
@@ -73,7 +73,7 @@ func serviceTagMistake(key string, tags map[string]string, checked []string) str
 		// check.IdleDrainWarnings reports a mistyped name of the service.
 		prefix, hasName := strings.CutSuffix(key, name)
 		if hasName && !isDrained && strings.EqualFold(strings.TrimRight(prefix, "-_.: "), "drain") {
-			return "drains nothing; write " + drain
+			return "does not drain anything; use " + drain
 		}
 	}
 	name, isPort := servicetag.CutPortKey(key)
@@ -98,7 +98,7 @@ func serviceTagMistake(key string, tags map[string]string, checked []string) str
 	// Only the name tells port_http=80a from a tag such as port_speed=10g.
 	isWebPort := (name == "http" || name == "https") && strings.ContainsAny(tags[key], "0123456789")
 	if !isValid && (hasPort || isWebPort) {
-		return "announces no service; write only the number of the port"
+		return "does not announce a service; use just the port number"
 	}
 	return ""
 }

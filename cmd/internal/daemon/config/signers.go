@@ -39,7 +39,7 @@ func (c Config) signersWarnings() []string {
 	warnings := firstWarnings(signers.Problems)
 	for _, name := range c.signedHandlers() {
 		if !signers.Allows(name, time.Now()) {
-			warnings = append(warnings, fmt.Sprintf("no key in %s may start the handler %q; see the manual: run.md#signed-handlers",
+			warnings = append(warnings, fmt.Sprintf("no key in %s is allowed to start the handler %q; see the manual: run.md#signed-handlers",
 				c.AllowedSignersFile, name))
 		}
 	}

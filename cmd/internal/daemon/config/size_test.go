@@ -50,7 +50,7 @@ func TestInvalidSignersCauseFewWarnings(t *testing.T) {
 	testutil.Require(t, os.WriteFile("signers", []byte(strings.Repeat("invalid\n", 50_000)), 0o600))
 	warnings := Config{AllowedSignersFile: "signers"}.signersWarnings()
 	testutil.Want(t, "warnings", len(warnings), warningsMax+1)
-	testutil.Want(t, "last warning", warnings[warningsMax], "49990 more warnings of this kind are not shown; correct the others first")
+	testutil.Want(t, "last warning", warnings[warningsMax], "49990 more warnings of this kind are not shown; fix the ones above first")
 }
 
 func TestKeyringFileHasRoomForAFullKeyringOnly(t *testing.T) {
