@@ -131,7 +131,7 @@ func TestRiskyTemplatesGetAWarning(t *testing.T) {
 
 		`{{range services}}{{range service .Name "optional"}}{{.}}{{else}}x{{end}}{{end}}`: "",
 
-		`[[range service "http"]][[.]][[end]]`:                 "of -check; actions must be between {{ and }}",
+		`[[range service "http"]][[.]][[end]]`:                 "named in -check; actions must be between {{ and }}",
 		`{{members}}`:                                          `does not use the service "http"`,
 		`{{slice (service "http") 0 3}}`:                       "fails when there are only a few servers",
 		"{{range service \"http\"}}\u00a0server {{.}};{{end}}": "no-break spaces",

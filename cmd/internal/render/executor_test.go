@@ -25,7 +25,7 @@ func TestListContinuesDuringTheTrialOfATemplate(t *testing.T) {
 			s.awaitFile("out", "b c ")
 			s.b.isDrained.Store(true)
 			s.awaitFile("out", "c ")
-			s.wantLog("reloaded the template", 0)
+			s.wantLog("reread the template", 0)
 		})
 	}
 }
@@ -39,7 +39,7 @@ func TestTemplateThatFailsOnRealListsIsNotUsed(t *testing.T) {
 	s.awaitStatus("the previous template stays in use: template:")
 	s.a.isDrained.Store(true)
 	s.awaitFile("out", "b c ")
-	s.wantLog("reloaded the template", 0)
+	s.wantLog("reread the template", 0)
 }
 
 func TestEditedTemplateWaitsForItsLists(t *testing.T) {
@@ -85,7 +85,7 @@ func TestPageOfATrialIsNotWritten(t *testing.T) {
 	outdated, err := k.candidate.fill(t.Context(), testLists())
 	testutil.Require(t, err)
 	k.judgeCandidate(execution{layout: k.candidate, page: outdated})
-	s.wantLog("reloaded the template", 1)
+	s.wantLog("reread the template", 1)
 	k.step(t.Context(), time.Now())
 	s.wantLog("wrote", 0)
 }

@@ -30,7 +30,7 @@ func TestEndlessTemplatesReachTheTimeout(t *testing.T) {
 		`{{define "x"}}{{if lt (len .) 99}}{{template "x" print . "a"}}{{template "x" print . "a"}}{{end}}{{end}}{{template "x" ""}}`,
 	} {
 		_, err := parseLayout(t.Context(), "template", text, nil, moment)
-		wantError(t, err, "has not finished within 10ms")
+		wantError(t, err, "did not finish within 10ms")
 	}
 }
 

@@ -215,7 +215,7 @@ func (k *keeper) judgeCandidate(e execution) {
 	k.candidate = nil
 	k.log.set("template", levelErr, wrap(e.err, previousTemplateStays))
 	if e.err == nil {
-		k.log.printf(levelInfo, "reloaded the template %s", k.options.Template)
+		k.log.printf(levelInfo, "reread the template %s", k.options.Template)
 		k.adopt(e.layout)
 		// The page of the trial may have a server that has been removed since it began.
 		k.page, k.err, k.output.current = nil, nil, nil

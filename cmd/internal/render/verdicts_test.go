@@ -39,7 +39,7 @@ func TestRemovalIsNotLoggedBeforeItsWrite(t *testing.T) {
 	s.awaitFile("out", "a b c ")
 	s.a.isDrained.Store(true)
 	s.state.Store("isolated")
-	s.awaitVerdict(&s.b, "is listed: the view is doubtful, and it passes")
+	s.awaitVerdict(&s.b, "is listed: the view is doubtful, and its check passes")
 	s.wantLog("not listed", 0)
 }
 
