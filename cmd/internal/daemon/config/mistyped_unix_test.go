@@ -96,10 +96,10 @@ func TestMistypedChecksCauseWarnings(t *testing.T) {
 
 func TestMistypedServiceTagsCauseWarnings(t *testing.T) {
 	for want, texts := range map[string][]string{
-		"the port number":  {"port_api=80/tcp", "port_api=:80", "port_api=0.0.0.0:80"},
-		"another tag":      {"role=hunter2,port_api=80", "role=web port_api=80", "port_api=80;role=web"},
-		"use drain_http": {"drain-http=disk", "Drain_http=disk"},
-		"":                 {"port_api=80", "port_range=1-9", "port_map=http=80,https=443", "port_api=", "mount=rw,size=1", "dn=cn=a,dc=b", "drain_http=disk", "drain=no"},
+		"the port number": {"port_api=80/tcp", "port_api=:80", "port_api=0.0.0.0:80"},
+		"another tag":     {"role=hunter2,port_api=80", "role=web port_api=80", "port_api=80;role=web"},
+		"use drain_http":  {"drain-http=disk", "Drain_http=disk"},
+		"":                {"port_api=80", "port_range=1-9", "port_map=http=80,https=443", "port_api=", "mount=rw,size=1", "dn=cn=a,dc=b", "drain_http=disk", "drain=no"},
 	} {
 		for _, text := range texts {
 			key, value, _ := strings.Cut(text, "=")
