@@ -22,8 +22,8 @@ func UnfinishedRollback(o releasecmd.Overview) string {
 func Uncommitted(o releasecmd.Overview) (all []Line) {
 	rollback := UnfinishedRollback(o)
 	if rollback != "" {
-		all = append(all, linef("The rollback to %s is not committed and will not continue automatically. "+
-			"Release %[1]s again to finish it, or release the wanted version to abandon it.", rollback))
+		all = append(all, linef("The rollback to %s is not committed, and nothing continues it. "+
+			"Release %[1]s again to finish it, or the wanted version to abandon it.", rollback))
 	}
 	for _, version := range slices.Sorted(maps.Keys(o.Outlook)) {
 		mayHaveFailed := func(s wire.ReleaseStatus) bool {
