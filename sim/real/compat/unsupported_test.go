@@ -36,7 +36,7 @@ func TestAgentsWithoutAHandlerStopAReleaseOnlyAsServers(t *testing.T) {
 		}
 	}
 
-	release(3, 1, `(?s)(unsupported +(earlier|hashicorp) .*){2}Nothing was started.*start this program's agent`)
+	release(3, 1, `(?s)(unsupported +(earlier|hashicorp) .*){2}Nothing was started.*run the agent from this version of serf`)
 	for _, a := range older {
 		a.MustRun(t, "tags", "-delete=port_http")
 	}

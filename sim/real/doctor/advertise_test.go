@@ -184,7 +184,7 @@ func TestAdvertisedNetwork(t *testing.T) {
 			installDocker(a)
 			a.Host.IP("link set eth0 down")
 			w.onlyWarns(a, missing)
-			w.part(w.beforeStart(a, `^fail address: .*on eth0 \(down\)`), "bring up the interface of that network")
+			w.part(w.beforeStart(a, `^fail address: .*on eth0 \(down\)`), "bring up the interface for that network")
 			a.Host.IP("link set eth0 up")
 			w.start(1)
 			w.Join(a)
@@ -281,7 +281,7 @@ func TestAdvertisedNetwork(t *testing.T) {
 				r := a.Run(w, "agent", mistake)
 				testutil.Want(w, "hint for "+mistake, w.part(r.Stderr, `hint: .*(-advertise=[\d./]+)`), "-advertise="+clusterNetwork)
 			}
-			w.part(a.Run(w, "agent", "-bind=eth0", "-advertise="+clusterNetwork).Stderr, "hint: remove 'bind' .* already names that network")
+			w.part(a.Run(w, "agent", "-bind=eth0", "-advertise="+clusterNetwork).Stderr, "hint: remove 'bind' .* already specifies that network")
 		},
 		"address-lost": func(w *world) {
 			w.start(1)
@@ -290,7 +290,7 @@ func TestAdvertisedNetwork(t *testing.T) {
 			w.AwaitAgreement()
 			a.Host.IP("-4 addr flush dev eth0")
 			r := w.awaitFinding(a, "this host no longer has the address")
-			w.part(describe(r.Checks...), "give this host another one in "+clusterNetwork)
+			w.part(describe(r.Checks...), "give this host another address in "+clusterNetwork)
 			a.Host.IP("addr add 10.91.9.9/16 dev eth0")
 			w.restart([]agent{a})
 			w.cured(a, "-quick")
@@ -303,7 +303,7 @@ func TestAdvertisedNetwork(t *testing.T) {
 			w.Join(a)
 			a.Host.IP("link del eth2")
 			r := w.awaitFinding(a, "this host no longer has the address")
-			w.part(describe(r.Checks...), "restart the agent if the members can reach "+a.Host.Addr+"/32 on eth0")
+			w.part(describe(r.Checks...), "restart the agent if the other members can reach "+a.Host.Addr+"/32 on eth0")
 			w.restart([]agent{a})
 			w.cured(a, "-quick")
 		},
@@ -329,7 +329,7 @@ func TestAdvertisedNetwork(t *testing.T) {
 		},
 		"former-address-is-right": func(w *world) {
 			a, remedy := w.restartAtAbsentAddress()
-			w.part(remedy, "correct -advertise and restart this agent")
+			w.part(remedy, "fix -advertise and restart this agent")
 			w.restart([]agent{a}, "-advertise="+a.Host.Addr)
 			w.cured(a, "-quick")
 		},
@@ -394,7 +394,7 @@ func dockerInstalledLater(w *world) {
 	testutil.Want(w, "line", line, `"advertise": "`+clusterNetwork+`"`)
 	a.AwaitLog(w, line)
 	w.configure(a, "{"+line+"}")
-	w.diagnoseQuickly(a, "^warn config: .*old values of: advertise => restart the agent")
+	w.diagnoseQuickly(a, "^warn config: .*old values for: advertise => restart the agent")
 	w.restart([]agent{a})
 	w.cured(a, "-quick")
 	w.announcesOnly(seed, a, a.Host.Addr)

@@ -84,7 +84,7 @@ func (s *releaseSite) awaitMembers(n int, filters ...string) {
 const (
 	released    = "on 2 of 2 servers"
 	unconfirmed = "does not confirm the drain"
-	lacksTag    = "^warn render: releases of http do not wait until .* lacks the tag lists_http"
+	lacksTag    = "^warn render: releases of http do not wait until .* does not have the tag lists_http"
 	setTag      = "(serf tags -set .*); see"
 )
 
@@ -109,9 +109,9 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			s := newSiteWithCheck(w, "test -e", "-tag=lists_http="+listFile)
 			s.awaitMembers(2, "-tag=down_http=80")
 			s.render()
-			w.diagnoseQuickly(s.lb, "^warn render: no server of http is up", "^warn service: ",
-				`^warn render: .* has no server yet.* release the first version; only if .* write service "http" "optional".* for nginx`)
-			w.follow("release a version that works, or repair the service")
+			w.diagnoseQuickly(s.lb, "^warn render: no server for http is up", "^warn service: ",
+				`^warn render: .* has no servers yet.* release the first version; if the list is really .* write service "http" "optional".* for nginx`)
+			w.follow("release a version that works, or fix the service")
 			s.release("v1", 0, released)
 			s.awaitMembers(2, "-tag=port_http=80")
 			s.release("v2", 0, released)
@@ -132,14 +132,14 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			s := newReleaseSite(w, "-tag=lists_web=web.conf")
 			stop := s.render()
 			s.release("v1", 0, released)
-			const isIdle = "^warn render: the tag lists_web=web.conf protects no release"
+			const isIdle = "^warn render: the tag lists_web=web.conf does not protect any release"
 			w.paste(s.lb, w.part(w.diagnoseQuickly(s.lb, isIdle, lacksTag), `serf tags -delete \w+`))
 			w.paste(s.lb, w.part(w.diagnoseQuickly(s.lb, lacksTag), setTag))
 			w.cured(s.lb, "-quick")
 			s.awaitMembers(1, "-tag=lists_http="+listFile)
 			s.release("v2", 0, released)
 			stop()
-			w.diagnoseQuickly(s.lb, "^warn render: releases of http fail", "no longer kept current")
+			w.diagnoseQuickly(s.lb, "^warn render: releases of http fail", "no longer being updated")
 			s.release("v3", 1, unconfirmed)
 		},
 		"wrong-file": func(w *world) {
@@ -155,8 +155,8 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			s.release("v1", 0, released)
 			w.diagnoseQuickly(s.lb, lacksTag)
 			stop()
-			remedy := w.diagnoseQuickly(s.lb, lacksTag+"; with that tag, they would fail now: .* has exited", "no longer kept current")
-			w.follow("first correct why they would fail")
+			remedy := w.diagnoseQuickly(s.lb, lacksTag+"; with that tag, they would fail now: .* has exited", "no longer being updated")
+			w.follow("first fix the cause of that failure")
 			s.render()
 			w.paste(s.lb, w.part(remedy, setTag))
 			w.cured(s.lb, "-quick")

@@ -38,7 +38,7 @@ func (w *world) startConfigured() (a agent, set func(keys string)) {
 }
 
 // withheld is the remedy for a change that another finding has shown to be harmful.
-const withheld = "^warn config: the configuration has changed.* => begin with the other findings"
+const withheld = "^warn config: the configuration has changed.* => start with the other findings"
 
 func TestChangedConfiguration(t *testing.T) {
 	play(t, map[string]func(w *world){
@@ -66,7 +66,7 @@ func TestChangedConfiguration(t *testing.T) {
 				set(fmt.Sprintf("%q: %q", key, value))
 				w.diagnoseQuickly(a, "^fail config: the next start would fail because of "+key, withheld)
 			}
-			w.follow("undo the change, or write a free address")
+			w.follow("undo the change, or use a free address")
 			set("")
 			w.cured(a, "-quick")
 			set(`"http_addr": "127.0.0.1:8081"`)
@@ -76,7 +76,7 @@ func TestChangedConfiguration(t *testing.T) {
 		"no-advice-that-isolates": func(w *world) {
 			a, set := w.startConfigured()
 			set(`"cluster_label": "prod", "profile": "wan"`)
-			w.diagnoseQuickly(a, "^warn config: the change of the cluster label skips a step", withheld)
+			w.diagnoseQuickly(a, "^warn config: this cluster label change skips a step", withheld)
 			for _, keys := range []string{`"cluster_label": "prod", "cluster_label_mode": "accept"`, `"advertise": "10.91.9.99"`} {
 				set(keys)
 				w.diagnoseQuickly(a, "^warn config: the configuration has changed.* => whether [^;]+; see the manual")
@@ -87,7 +87,7 @@ func TestChangedConfiguration(t *testing.T) {
 			keyring := "-keyring-file=" + w.file(`["`+key2+`"]`)
 			a := w.Add(process.Ours, keyring, "-config-file="+w.file(`{"encrypt_key": "`+key1+`"}`))
 			w.match(w.examine(a, a.Args[1:]...), "^fail config: .* => .*remove encrypt_key", "maybe config: ignoring the configured")
-			w.follow("correct this now", "remove encrypt_key")
+			w.follow("fix this now", "remove encrypt_key")
 			w.configure(a, "{}")
 			w.Join(a)
 			w.secure(a)
@@ -95,7 +95,7 @@ func TestChangedConfiguration(t *testing.T) {
 		"foreign-address": func(w *world) {
 			w.start(1)
 			a := w.Add(process.Ours)
-			remedy := w.match(w.examine(a, "-bind=10.91.9.99"), "^fail address: no interface of this host has the address")
+			remedy := w.match(w.examine(a, "-bind=10.91.9.99"), "^fail address: no interface on this host has the address")
 			addr := w.part(w.paste(a, w.part(remedy, "ip address$")), `inet (10\.[\d.]+)`)
 			setFlags(a, "-bind="+addr)
 			w.Join(a)
@@ -117,7 +117,7 @@ func TestChangedConfiguration(t *testing.T) {
 		"container-id": func(w *world) {
 			w.start(1)
 			a := w.start(1, "-node=0123456789ab", "-snapshot="+filepath.Join(w.TempDir(), "snapshot"))[0]
-			remedy := w.diagnose(a, "^warn name: .*ID of a container")
+			remedy := w.diagnose(a, "^warn name: .*is a container ID")
 			a.MustRun(w, "leave")
 			w.restart([]agent{a}, "-node="+w.part(remedy, `for example (\S+)`))
 			w.cured(a)
@@ -129,7 +129,7 @@ func TestChangedConfiguration(t *testing.T) {
 			const key = signer + "\n"
 			for _, line := range []string{"", `bob valid-before="20200101Z" ` + key, `bob namespaces="serf:other" ` + key} {
 				w.must(os.WriteFile(signers, []byte(line), 0))
-				w.diagnoseQuickly(a, `^warn config: no key in .* may start the handler "deploy"`, "maybe config: .*"+signers+":1")
+				w.diagnoseQuickly(a, `^warn config: no key in .* is allowed to start the handler "deploy"`, "maybe config: .*"+signers+":1")
 			}
 			w.must(os.WriteFile(signers, []byte("alice "+key), 0))
 			w.cured(a, "-quick")

@@ -40,8 +40,8 @@ func TestHealthyClustersGetNoWarning(t *testing.T) {
 	play(t, map[string]func(w *world){
 		"ours": func(w *world) {
 			w.healthy(w.start(3, w.keyFlag(key1), "-cluster-label=prod", "-bind=0.0.0.0")[:2],
-				"ok address: packets of 2 members", "ok peer: 2 of 2", "ok loss", "ok delay", "ok paths", "ok timing", "ok key",
-				"ok inbound: 2 members reached this agent over TCP", "ok inbound: 2 members reached this agent over UDP")
+				"ok address: packets from 2 members", "ok peer: 2 of 2", "ok loss", "ok delay", "ok paths", "ok timing", "ok key",
+				"ok inbound: 2 of 2 responding members can reach this agent over TCP", "ok inbound: 2 of 2 responding members can reach this agent over UDP")
 		},
 		"deploy-and-maintenance": func(w *world) {
 			done := filepath.Join(w.TempDir(), "done")
@@ -71,7 +71,7 @@ func TestHealthyClustersGetNoWarning(t *testing.T) {
 			w.forward(hidden, "7946/UDP and 7946/TCP")
 			hidden.MustStart(w, "-advertise="+w.router.Addr, "-join="+m[0].Bind)
 			w.must(m[1].AwaitMembers(w.Context(), 3, process.Timeout))
-			w.healthy([]agent{hidden, m[0]}, "ok peer: 2 of 2", "ok inbound: 2 members reached this agent over UDP")
+			w.healthy([]agent{hidden, m[0]}, "ok peer: 2 of 2", "ok inbound: 2 of 2 responding members can reach this agent over UDP")
 		},
 		"loopback-seeds": func(w *world) {
 			h := w.network.NewHost()

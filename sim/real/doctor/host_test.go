@@ -44,7 +44,7 @@ func TestStateOfTheAgent(t *testing.T) {
 			a := w.start(2, "-event-handler=user:deploy=sh "+script)[0]
 			a.MustRun(w, "event", "deploy")
 			a.AwaitLog(w, "Error invoking script")
-			w.diagnose(a, "^warn handlers: the handler for user:deploy has failed in 1 of 1 runs.*exit status 3")
+			w.diagnose(a, "^warn handlers: the handler for user:deploy failed in 1 of 1 runs.*exit status 3")
 			w.must(os.WriteFile(script, []byte("true"), 0))
 			a.MustRun(w, "event", "deploy")
 			w.cured(a)
@@ -53,16 +53,16 @@ func TestStateOfTheAgent(t *testing.T) {
 		"service-down": func(w *world) {
 			running := filepath.Join(w.TempDir(), "running")
 			a := w.start(2, "-tag=port_web=80", "-check=web=exec:test -e "+running)[0]
-			w.diagnose(a, "^warn service: web is announced as down: .* => repair the service",
-				"^warn service: other members announce services as down: web on n2 => serf info")
-			w.follow("repair the service")
+			w.diagnose(a, "^warn service: web is reported as down: .* => fix the service",
+				"^warn service: other members report services as down: web on n2 => serf info")
+			w.follow("fix the service")
 			w.must(os.WriteFile(running, nil, 0o600))
 			w.cured(a)
 		},
 		"idle-drain": func(w *world) {
 			a := w.start(2, "-tag=port_web=80")[0]
 			a.MustRun(w, "tags", "-set", "drain_web=disk")
-			w.diagnoseQuickly(a, "^warn service: tags that drain nothing")
+			w.diagnoseQuickly(a, "^warn service: tags that do not drain anything")
 			w.follow("or delete the tag")
 			a.MustRun(w, "tags", "-delete", "drain_web")
 			w.cured(a, "-quick")
@@ -74,7 +74,7 @@ func TestStateOfTheAgent(t *testing.T) {
 			path := w.file(`{"tags": {"role": "web"}}`)
 			a := w.start(2, "-config-file="+path)[0]
 			w.must(os.WriteFile(path, []byte(`{"tags": {"role": "db"}, "profile": "wan", "encrypt_key": "`+key1+`"}`), 0))
-			restart := []string{"config: .*: profile => begin with the other findings", "key: the configuration now has an encryption key"}
+			restart := []string{"config: .*: profile => start with the other findings", "key: the configuration now has an encryption key"}
 			w.diagnose(a, append(restart, "config: .*: tags.* => reload.*SIGHUP")...)
 			w.follow("or send it SIGHUP")
 			w.must(a.Signal(syscall.SIGHUP))
@@ -87,14 +87,14 @@ func TestStateOfTheAgent(t *testing.T) {
 		"other-timing": func(w *world) {
 			m := slices.Concat(w.start(1), w.start(1, "-profile=wan"), w.start(1, "-profile=local", "-restart-grace=30s"))
 			w.diagnose(m[0], "^warn timing: n2 .*profile wan.* this agent has profile lan, restart_grace 3s", "^warn timing: n3 .*profile local, restart_grace 30s")
-			w.follow("give these keys the same values")
+			w.follow("use the same values for these settings")
 			w.restart(m[1:], "-profile=lan", "-restart-grace=3s")
 			w.cured(m[0])
 		},
 		"shared-snapshot": func(w *world) {
 			path := filepath.Join(w.TempDir(), "snapshot")
 			m := w.start(2, "-snapshot="+path)
-			w.diagnose(m[0], fmt.Sprintf(`^fail files: .*\(pid %d\) also writes the snapshot.* => give each agent its own -snapshot`, m[1].PID()))
+			w.diagnose(m[0], fmt.Sprintf(`^fail files: .*\(pid %d\) is also writing to the snapshot.* => give each agent its own -snapshot`, m[1].PID()))
 			w.follow("give each agent its own -snapshot")
 			w.Stop()
 			w.restart(m[:1])
@@ -109,7 +109,7 @@ func TestStateOfTheAgent(t *testing.T) {
 			w.must(os.RemoveAll(filepath.Dir(path)))
 			w.start(1) // is written to the snapshot
 			w.awaitFinding(a, "the snapshot cannot be written")
-			w.follow("must be able to write the file and its directory")
+			w.follow("must be able to write to the file and its directory")
 			w.must(os.Mkdir(filepath.Dir(path), 0o700))
 			process.Eventually(w, "the snapshot is written", func() error { _, err := os.Stat(path); return err })
 			w.restart([]agent{a}) // otherwise its removal is reported for a minute
@@ -137,8 +137,8 @@ func hungHandler(w *world) {
 	a := w.start(1, "-event-handler=user=sh "+script, "-config-file="+config)[0]
 	a.MustRun(w, "event", "-coalesce=false", "hang", "1")
 	a.MustRun(w, "event", "-coalesce=false", "hang", "2")
-	w.diagnoseQuickly(a, "^warn handlers: .*has been running for .*that wait: 1 => .*set handler_timeout, reload the agent, and then end")
-	w.follow("if it hangs, set handler_timeout")
+	w.diagnoseQuickly(a, "^warn handlers: .*has been running for .*events waiting: 1 => .*set handler_timeout, reload the agent, and then kill")
+	w.follow("if it is hung, set handler_timeout")
 	testutil.WriteFile(w, config, `{"handler_timeout": "2s", "tags": {"reloaded": "yes"}}`)
 	testutil.Require(w, a.Signal(syscall.SIGHUP))
 	a.AwaitLog(w, "EventMemberUpdate")
@@ -197,9 +197,9 @@ func TestHosts(t *testing.T) {
 			a := w.start(1)[0]
 			mistaken := *a
 			mistaken.RPC = "127.0.0.1:7373"
-			remedy := w.diagnose(&mistaken, fmt.Sprintf(`^warn agent: an agent runs as serf \(pid %d\).*another RPC address`, a.PID()))
+			remedy := w.diagnose(&mistaken, fmt.Sprintf(`^warn agent: an agent is running as serf \(pid %d\).*a different RPC address`, a.PID()))
 			w.part(w.paste(a, w.part(remedy, `ss -lnp \S+ grep \S+`)), a.RPC)
-			w.follow("a second agent on this host needs another -bind")
+			w.follow("a second agent on this host needs a different -bind")
 			second := a.Host.NewAgent(process.Ours, "second", "-bind="+a.Host.Addr+":7947", "-rpc-addr="+mistaken.RPC)
 			second.RPC, w.Agents = mistaken.RPC, append(w.Agents, second)
 			w.Join(second)
@@ -238,7 +238,7 @@ func TestHosts(t *testing.T) {
 			// On a busy machine, the flood takes so long that doctor also reports the pause.
 			w.diagnose(m[0], "buffer: .*packets were dropped.* => .*restart", "maybe trouble: .*packets_dropped",
 				"maybe delay: this agent did not run for")
-			w.follow("a restart of the agent resets the count")
+			w.follow("restarting the agent resets the count")
 			w.restart(m[:1])
 			w.cured(m[0])
 		},
@@ -265,7 +265,7 @@ func tooManyClients(w *world) {
 		}
 	})
 	w.part(err.Error(), "Too many clients")
-	remedy := w.diagnose(a, "^fail agent: the agent at .* runs, but rejects new clients: Too many clients")
+	remedy := w.diagnose(a, "^fail agent: the agent at .* is running but rejects new clients: Too many clients")
 	w.part(w.paste(a, w.part(remedy, `ss -\w+`)), fmt.Sprintf("pid=%d,", os.Getpid()))
 	release()
 	process.Eventually(w, "the agent accepts clients", func() error { return a.AwaitMembers(w.Context(), 2, process.Timeout) })
@@ -350,7 +350,7 @@ func TestJoinAddresses(t *testing.T) {
 			list := filepath.Join(w.TempDir(), "list")
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join=file:"+list, "-retry-interval=1s")
 			a.MustStart(w)
-			w.diagnoseQuickly(a, "^fail seeds: .* => correct the address: the file", "maybe config: ")
+			w.diagnoseQuickly(a, "^fail seeds: .* => fix the address: the file", "maybe config: ")
 			w.follow("the file must be readable")
 			w.must(os.WriteFile(list, []byte(seed.Bind+"\n"), 0o600))
 			w.cured(a, "-quick")
@@ -386,7 +386,7 @@ func TestJoinAddresses(t *testing.T) {
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-bind=0.0.0.0:7947")
 			a.MustStart(w, "-retry-join="+seed.Host.Addr)
 			w.diagnose(a, `^fail seeds: 10.91.0.1 \(10.91.0.1:7947\).* => .*without a port.*add :7946`, "^fail cluster: .*last error: .*:7947")
-			w.follow("correct what the other findings report", "add :7946")
+			w.follow("fix the problems in the other findings", "add :7946")
 			a.Kill()
 			a.MustStart(w, "-retry-join="+seed.Host.Addr+":7946")
 			w.cured(a, "-quick")
@@ -395,7 +395,7 @@ func TestJoinAddresses(t *testing.T) {
 			seed, a := w.start(1, w.keyFlag(key1))[0], w.Add(process.Ours, w.keyFlag(key1))
 			proxy := w.haproxy(seed.Bind + " send-proxy")
 			a.MustStart(w, "-retry-join="+proxy)
-			w.diagnose(a, "^fail seeds: .*possibly a proxy in between.* => .*send-proxy", "^fail cluster: ")
+			w.diagnose(a, "^fail seeds: .*a proxy in between may be.* => .*send-proxy", "^fail cluster: ")
 			w.follow("turn off the PROXY protocol")
 			for _, addr := range []string{w.haproxy(seed.Bind), seed.Bind} {
 				a.Kill()
@@ -411,18 +411,18 @@ func TestJoinAddresses(t *testing.T) {
 			w.AwaitAgreement()
 			apart.MustStart(w)
 			w.must(os.WriteFile(list, []byte(m[0].Bind+"\n"+apart.Bind+"\n"), 0))
-			remedy := w.diagnose(a, "^warn seeds: .*possibly the cluster is split")
+			remedy := w.diagnose(a, "^warn seeds: .*the cluster may be split")
 			w.paste(a, w.part(remedy, "serf join '[^']*'"))
 			w.cured(a)
 		},
 	}
 	for name, c := range map[string]struct{ seed, want string }{
 		"wrong-port":   {"10.91.0.1:7999", "refuses connections.* usually 7946"},
-		"rpc-port":     {"10.91.0.1:7373", "not the gossip port of an agent.* usually 7946"},
-		"unknown-name": {"no-such-host.invalid", "if they do, correct the address"},
+		"rpc-port":     {"10.91.0.1:7373", "may not be an agent's gossip port.* usually 7946"},
+		"unknown-name": {"no-such-host.invalid", "if they do, fix the address"},
 		// The resolver asks no server for this domain.
-		"no-such-name": {"no-such-host.onion", "correct the address, or the name"},
-		"missing-host": {"10.91.255.253", "finds no host.* => check the power"},
+		"no-such-name": {"no-such-host.onion", "fix the address, or its entry"},
+		"missing-host": {"10.91.255.253", "no host was found.* => check the power"},
 	} {
 		scenarios[name] = func(w *world) {
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join="+c.seed)

@@ -164,8 +164,8 @@ func TestInterfaces(t *testing.T) {
 			w.AwaitAgreement()
 			r := w.settle(a, nil)
 			w.match(r)
-			w.part(describe(r.Checks...), "skip address: the addresses of this host cannot be read")
-			w.part(describe(r.Checks...), "ok inbound: 1 member reached this agent")
+			w.part(describe(r.Checks...), "skip address: cannot read this host's addresses")
+			w.part(describe(r.Checks...), "ok inbound: 1 of 1 responding member can reach this agent")
 		},
 	})
 }

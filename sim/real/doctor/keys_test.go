@@ -28,7 +28,7 @@ func TestKeysAndLabels(t *testing.T) {
 			a.MustRun(w, "keys", "-use="+key2)
 			w.Join(c)
 			w.diagnose(c, "^fail key: .*another encryption key", "maybe key: in the last minute, "+b.Host.Addr)
-			w.replaceKeys(w.diagnose(a, "^fail key: n3 .*primary key of this agent is not installed there"))
+			w.replaceKeys(w.diagnose(a, "^fail key: n3 .*this agent's primary key is not installed there"))
 			w.AwaitAgreement()
 			// Now the key that n3 lacks is the old one.
 			w.finishRotation(a, w.diagnose(a, "^warn key: a key is installed on only 2 of 3 members"))
@@ -39,11 +39,11 @@ func TestKeysAndLabels(t *testing.T) {
 			m := w.startWithKeyrings(3)
 			m[0].MustRun(w, "keys", "-install="+key2)
 			w.missRotation(m)
-			w.replaceKeys(w.diagnose(m[2], "^fail key: .*primary key of this agent is not installed there", "maybe key: in the last minute"))
+			w.replaceKeys(w.diagnose(m[2], "^fail key: .*this agent's primary key is not installed there", "maybe key: in the last minute"))
 			w.AwaitAgreement()
-			w.diagnoseQuickly(m[0], "^warn config: ignoring the configured encryption key.* => write the newest key of the cluster to the key file",
+			w.diagnoseQuickly(m[0], "^warn config: ignoring the configured encryption key.* => write the cluster's newest key to the key file",
 				"maybe key: in the last minute")
-			w.follow("write the newest key of the cluster")
+			w.follow("write the cluster's newest key")
 			for _, a := range m[:2] {
 				w.must(os.WriteFile(flagOf(a, "-encrypt-file"), []byte(key2), 0))
 			}
@@ -58,7 +58,7 @@ func TestKeysAndLabels(t *testing.T) {
 		"unfinished-use": func(w *world) {
 			a := w.start(1, "-keyring-file="+w.file(`["`+key1+`","`+key2+`"]`))[0]
 			w.start(1, "-keyring-file="+w.file(`["`+key2+`","`+key1+`"]`))
-			w.finishRotation(a, w.diagnose(a, "^warn key: members encrypt with another primary key"))
+			w.finishRotation(a, w.diagnose(a, "^warn key: some members encrypt with a different primary key"))
 			w.secure(a)
 		},
 		// The key files were replaced, although the rotation has stopped after its first step.
@@ -68,7 +68,7 @@ func TestKeysAndLabels(t *testing.T) {
 			for _, a := range m {
 				w.must(os.WriteFile(flagOf(a, "-encrypt-file"), []byte(key2), 0))
 			}
-			w.finishRotation(m[0], w.diagnoseQuickly(m[0], "^warn key: the key of the key file is installed, but"))
+			w.finishRotation(m[0], w.diagnoseQuickly(m[0], "^warn key: the key in the key file is installed, but"))
 			w.secure(m[0])
 		},
 		// The same symptom, but the key file has the older key.
@@ -76,7 +76,7 @@ func TestKeysAndLabels(t *testing.T) {
 			m := w.startWithKeyrings(2)
 			m[0].MustRun(w, "keys", "-install="+key2)
 			m[0].MustRun(w, "keys", "-use="+key2)
-			w.finishRotation(m[0], w.diagnoseQuickly(m[0], "^warn key: the key of the key file is installed, but"))
+			w.finishRotation(m[0], w.diagnoseQuickly(m[0], "^warn key: the key in the key file is installed, but"))
 			w.diagnoseQuickly(m[0], "^warn config: ignoring the configured encryption key")
 			for _, a := range m {
 				w.must(os.WriteFile(flagOf(a, "-encrypt-file"), []byte(key2), 0))
@@ -121,7 +121,7 @@ func TestKeysAndLabels(t *testing.T) {
 			a.AwaitLog(w, `to "prod"`)
 			w.configure(a, "{}")
 			w.awaitFinding(a, "skips a step")
-			w.follow("only if the members have the new values, reload")
+			w.follow("reload the agent only if the other members have the new values")
 			w.must(a.Signal(syscall.SIGHUP))
 			w.cured(a)
 		},
@@ -138,7 +138,7 @@ func TestKeysAndLabels(t *testing.T) {
 			w.must(os.Remove(flagOf(m[1], "-keyring-file") + ".sealed"))
 			w.Join(m[1])
 			w.diagnoseQuickly(m[1], "^warn config: ignoring the configured encryption key.* => .*rename the keyring file and restart", "maybe ^fail key: ")
-			w.follow("only if the keyring file lacks that key")
+			w.follow("if (and only if) that key is not in the keyring file")
 			w.renameKeyring(m[1])
 			w.restart(m[1:])
 			w.secure(m[0])
@@ -158,7 +158,7 @@ func TestKeysAndLabels(t *testing.T) {
 			m := w.start(3, w.keyFlag(key2))
 			m[2].Args = m[2].Args[:len(m[2].Args)-1]
 			w.restart(m[2:])
-			w.diagnose(m[0], "^fail key: n3 .*no encryption key there")
+			w.diagnose(m[0], "^fail key: n3 .*does not have an encryption key, but this agent does")
 			w.follow("copy the key file to its host")
 			w.restart(m[2:], w.keyFlag(key2))
 			w.secure(m[0])
@@ -173,20 +173,20 @@ func TestKeysAndLabels(t *testing.T) {
 		},
 		"missed-label-step": missedLabelStep,
 		"other-key":         func(w *world) { joinsWithKey(w, "another encryption key", w.keyFlag(key1)) },
-		"no-key":            func(w *world) { joinsWithKey(w, "this agent has none") },
+		"no-key":            func(w *world) { joinsWithKey(w, "but this agent does not have one") },
 		// With a keyring file, another key file alone would change nothing.
 		"other-keyring": func(w *world) {
 			w.startWithKeyrings(1)
 			other := w.Add(process.Ours, w.keyFlag(key2), "-keyring-file="+filepath.Join(w.TempDir(), "keyring"))
 			w.Join(other)
-			w.replaceKeys(w.diagnose(other, "^fail key: .*: another encryption key than that of this agent => "))
+			w.replaceKeys(w.diagnose(other, "^fail key: .*: uses another encryption key, not this agent's => "))
 			w.AwaitAgreement()
 		},
 		"other-label": func(w *world) {
 			m := w.start(3, "-cluster-label=prod")
 			w.restart(m[2:], "-cluster-label=test")
-			w.diagnose(m[0], "^fail label: n3 .*rejects the cluster label")
-			w.diagnose(m[2], "^fail seeds: .*rejects the cluster label")
+			w.diagnose(m[0], "^fail label: n3 .*rejects this agent's cluster label")
+			w.diagnose(m[2], "^fail seeds: .*rejects this agent's cluster label")
 			w.restart(m[2:], "-cluster-label=prod")
 			w.cured(m[0])
 		},
@@ -217,8 +217,8 @@ func joinsWithKey(w *world, problem string, flags ...string) {
 	m := w.start(2, w.keyFlag(key2))
 	other := w.Add(process.Ours, flags...)
 	w.Join(other)
-	w.part(w.diagnose(other, "^fail key: .*"+problem), "copy the key file")
-	w.diagnose(m[0], "^warn key: in the last minute, "+other.Host.Addr+".* => find out what runs on [^ ]+ if it is an agent that should be a member, run serf doctor there$")
+	w.part(w.diagnose(other, "^fail key: .*"+problem), "copy the cluster's key file")
+	w.diagnose(m[0], "^warn key: in the last minute, "+other.Host.Addr+".* => find out what is running on [^ ]+ if it is an agent that should be a member, run serf doctor there$")
 	w.restart([]agent{other}, w.keyFlag(key2))
 	w.secure(m[0])
 }
@@ -248,7 +248,7 @@ func (w *world) missRotation(m []agent) {
 	for _, a := range m[:len(m)-1] {
 		w.awaitFailure(a, last)
 	}
-	if r := m[0].Run(w, "keys", "-rotate="+key2, "-force"); !strings.Contains(r.Stdout, "the members that responded use the new key") {
+	if r := m[0].Run(w, "keys", "-rotate="+key2, "-force"); !strings.Contains(r.Stdout, "the members that responded now use the new key") {
 		w.Fatalf("forced rotation: %+v", r)
 	}
 	if flagOf(m[0], "-keyring-file") != "" {
@@ -262,7 +262,7 @@ func (w *world) missRotation(m []agent) {
 // is the newest key, and not which side is behind.
 func (w *world) replaceKeys(remedy string) {
 	w.Helper()
-	w.part(remedy, "on each host with another primary key, copy the key file of the cluster, rename the keyring file")
+	w.part(remedy, "on each host with a different primary key, copy the cluster's key file, rename the keyring file")
 	var behind []agent
 	for _, a := range w.Running() {
 		var list struct {
@@ -290,7 +290,7 @@ func (w *world) renameKeyring(a agent) {
 // has missed no rotation.
 func (w *world) writePrimaryKey(remedy string, current, a agent) {
 	w.Helper()
-	w.part(remedy, "write the primary key of that member to the key file")
+	w.part(remedy, "write that member's primary key to the key file")
 	list := w.paste(current, w.part(remedy, "serf keys -list [^;]+")+" 2>/dev/null")
 	w.must(os.WriteFile(flagOf(a, "-encrypt-file"), []byte(w.part(list, `"primary_keys": \W\s*"([^"]+)"`)), 0))
 }

@@ -32,8 +32,8 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			a := w.start(1, "-snapshot="+w.file("alive: gone "+w.network.NewHost().Addr+":7946\n"))[0]
 			w.AwaitAgreement()
 			w.diagnose(seed)
-			w.match(w.examine(a, "-quick", "gone"), "^fail peer: gone: in the snapshot")
-			w.paste(a, w.part(w.diagnose(a, "^warn peer: gone: in the snapshot.* => .*missed a rotation"), "serf force-leave .*"))
+			w.match(w.examine(a, "-quick", "gone"), "^fail peer: gone: in this agent's snapshot")
+			w.paste(a, w.part(w.diagnose(a, "^warn peer: gone: in this agent's snapshot.* => .*missed a rotation"), "serf force-leave .*"))
 			w.cured(a)
 		},
 		"name-like-a-flag": func(w *world) {
@@ -85,7 +85,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.awaitFailure(m[0], m[1])
 			w.awaitFailure(m[0], m[2])
 			w.diagnose(m[0], "^fail peer: 2 members .*the agent has stopped.*2 of them failed within.* => .*start it")
-			w.follow("if no agent runs there")
+			w.follow("if the agent is not running")
 			w.Join(m[1:]...)
 			w.cured(m[0])
 		},
@@ -111,8 +111,8 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m := w.start(3)
 			w.must(m[2].Signal(syscall.SIGSTOP))
 			w.awaitFailure(m[0], m[2])
-			w.diagnose(m[2], "^fail agent: .*the agent is frozen")
-			remedy := w.diagnose(m[0], "^fail peer: n3 .*the agent is frozen")
+			w.diagnose(m[2], "^fail agent: .*the agent may be frozen")
+			remedy := w.diagnose(m[0], "^fail peer: n3 .*the agent may be frozen")
 			pid, _ := strconv.Atoi(w.part(w.paste(m[2], w.part(remedy, `ss -ltnp '.*'`)), `pid=(\d+)`))
 			if pid != m[2].PID() {
 				w.Fatalf("the remedy names the process %d, want %d", pid, m[2].PID())
@@ -132,9 +132,9 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m[2].Host.SetCarrier(false)
 			w.diagnose(m[2], "^fail address: eth0.* is not connected => .*check its cable")
 			// The kernel may already have given up the neighbour.
-			w.diagnose(m[0], "peer: n3 .*(host is down or disconnected|finds no host at its address).*other members get no ack either")
+			w.diagnose(m[0], "peer: n3 .*(host may be down or disconnected|no host was found at its address).*it does not respond to other members either")
 			m[0].Host.IP("neigh flush dev eth0")
-			w.diagnose(m[0], "peer: n3 .*finds no host at its address")
+			w.diagnose(m[0], "peer: n3 .*no host was found at its address")
 			m[2].Host.SetCarrier(true)
 			w.cured(m[0])
 		},
@@ -163,7 +163,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m := w.start(3, w.keyFlag(key1))
 			m[2].Kill()
 			stop := w.serveHTTP(m[2])
-			w.diagnose(m[0], "peer: n3 .*another program responds on its port")
+			w.diagnose(m[0], "peer: n3 .*a program that does not speak the gossip protocol responds on its port")
 			stop()
 			w.Join(m[2])
 			w.cured(m[0])

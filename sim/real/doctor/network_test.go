@@ -34,22 +34,22 @@ func firewall(rules []string, on int, want ...string) func(w *world) {
 func TestFirewalls(t *testing.T) {
 	rules := func(r ...string) []string { return r }
 	play(t, map[string]func(w *world){
-		"udp-in-here":  firewall(rules("in udp dport 7946 drop"), 2, "^fail udp: 2 members .* => .*begin with this host"),
+		"udp-in-here":  firewall(rules("in udp dport 7946 drop"), 2, "^fail udp: 2 members .* => .*start with this host"),
 		"udp-in-there": firewall(rules("in udp dport 7946 drop"), 0, "^fail udp: n3 .*only over TCP"),
 		"tcp-here": firewall(rules("in tcp dport 7946 drop", "in tcp sport 7946 drop"), 2,
-			"^fail tcp: 2 members .*get no answer.* => .*begin with this host"),
+			"^fail tcp: 2 members .*get no answer.* => .*start with this host"),
 		"tcp-reset":    firewall(rules("in tcp dport 7946 reject with tcp reset"), 0, "^fail tcp: n3 .*connections are refused"),
-		"replies-only": firewall(rules("in ct state established accept", "in "+gossipPorts+" drop"), 2, "^fail inbound: 2 members .*begin with this host"),
+		"replies-only": firewall(rules("in ct state established accept", "in "+gossipPorts+" drop"), 2, "^fail inbound: 2 members .*start with this host"),
 		"reject-all":   firewall(rules("in "+gossipPorts+" reject with icmpx admin-prohibited"), 0, "^fail peer: n3 .*a firewall rejects"),
-		"one-way":      firewall(rules("in ip saddr 10.91.0.1 drop"), 0, "^fail peer: n3 .*other members reach it, but this agent does not"),
+		"one-way":      firewall(rules("in ip saddr 10.91.0.1 drop"), 0, "^fail peer: n3 .*other members can reach it, but this agent cannot"),
 		"between-others": firewall(rules("in ip saddr 10.91.0.2 drop"), 0,
-			"^warn paths: .*get no ack from each other: n. and n. "),
+			"^warn paths: .*but not to each other: n. and n. "),
 		"udp-replies-only-here":  func(w *world) { udpRepliesOnly(w, process.Ours, "drop", 2, "^warn inbound: 2 members ") },
 		"udp-replies-only-there": func(w *world) { udpRepliesOnly(w, process.Theirs, "reject", 0, "^warn udp: n3 ") },
 		"udp-out": func(w *world) {
 			m := w.start(3)
 			m[0].Host.Filter("out udp dport 7946 drop")
-			w.open(w.diagnose(m[0], "^fail udp: .*does not let UDP.* => .*allow outgoing packets to 7946/UDP in the firewall of this host") + " " + m[0].Host.Addr)
+			w.open(w.diagnose(m[0], "^fail udp: .*blocks outgoing UDP.* => .*allow outgoing packets to 7946/UDP in this host's firewall") + " " + m[0].Host.Addr)
 			w.cured(m[0])
 		},
 		"one-of-many": func(w *world) {
@@ -62,7 +62,7 @@ func TestFirewalls(t *testing.T) {
 }
 
 // udpRepliesOnly gives the third host, which runs the binary at path, a firewall that admits all
-// TCP connections, but UDP only as replies. want is what doctor reports on the host with the given
+// TCP connections, but UDP only UDP replies. want is what doctor reports on the host with the given
 // index.
 func udpRepliesOnly(w *world, path, verdict string, on int, want string) {
 	m := append(w.start(2), w.Add(path))
@@ -70,7 +70,7 @@ func udpRepliesOnly(w *world, path, verdict string, on int, want string) {
 	w.Join(m[2])
 	w.AwaitAgreement()
 	// Pings are lost until the third member has sent a packet on their path.
-	w.open(w.diagnose(m[on], want+".*admits UDP only as replies", "maybe ^warn loss: "))
+	w.open(w.diagnose(m[on], want+".*may allow only UDP replies", "maybe ^warn loss: "))
 	w.cured(m[on])
 }
 
@@ -91,7 +91,7 @@ func TestRoutes(t *testing.T) {
 			w.other.Plug(h, "eth1", "10.92.0.99/24")
 			remedy := w.diagnose(east[0], "^fail route: .*rp_filter", "maybe ^fail (udp|inbound|peer|tcp): [^=]*("+west[0].Node+"|"+west[1].Node+")")
 			w.part(w.paste(east[0], strings.Replace(w.part(remedy, "ip route get ADDRESS"), "ADDRESS", west[0].Host.Addr, 1)), "dev eth1")
-			w.follow("correct the routes")
+			w.follow("fix the routes")
 			h.IP("route del 10.92.0.0/24 dev eth1")
 			w.cured(east[0])
 		},
@@ -114,7 +114,7 @@ func TestRoutes(t *testing.T) {
 			a.Host.Filter("in iif != lo meta length > 1300 drop")
 			w.Join(a)
 			a.AwaitLog(w, "Join failed")
-			w.diagnose(a, "^fail cluster: this agent has not joined.*last error: .*large packets are dropped")
+			w.diagnose(a, "^fail cluster: this agent has not joined.*last error: .*large packets may be getting dropped")
 		},
 	})
 }
@@ -153,7 +153,7 @@ func TestPoorPaths(t *testing.T) {
 		"loss": func(w *world) {
 			m := w.start(5)
 			m[0].Host.Filter(lose(20))
-			w.diagnose(m[0], "^warn loss: packet loss.* => all paths lose packets, so begin with this host")
+			w.diagnose(m[0], "^warn loss: round-trip packet loss.* => all paths lose packets, so start with this host")
 			w.diagnose(m[1], `^warn loss: [^,]*: n1 \d+ % => run serf doctor on n1`)
 			m[0].Host.Heal()
 			w.cured(m[0])
@@ -164,7 +164,7 @@ func TestPoorPaths(t *testing.T) {
 			m := w.start(3)
 			m[0].Host.Filter("in meta l4proto udp meta length > 1410 drop")
 			w.diagnose(m[1], "^fail mtu: n1 ")
-			w.restart(m, w.flag(w.diagnose(m[0], "^fail mtu: 2 members .*its long packets do not reach this agent"), "-packet-size-limit"))
+			w.restart(m, w.flag(w.diagnose(m[0], "^fail mtu: 2 members .*its large packets do not reach this agent"), "-packet-size-limit"))
 			w.cured(m[0])
 		},
 		"tiny-packets": func(w *world) {
@@ -267,7 +267,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 			m := w.start(2)
 			hidden := w.behindNAT("masquerade")
 			hidden.MustStart(w, "-join="+m[0].Bind)
-			const want = "^fail nat: .*a NAT device changes its address"
+			const want = "^fail nat: .*a NAT device rewrites its address"
 			r := w.settle(hidden, nil, want)
 			remedy := w.match(r, want)
 			if all := describe(r.Checks...); strings.Contains(all, "ok address") || strings.Contains(all, "ok inbound") {
@@ -284,7 +284,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 			m := w.start(2)
 			hidden := w.behindNAT("masquerade random")
 			hidden.MustStart(w, "-join="+m[0].Bind, "-advertise="+w.router.Addr)
-			w.forward(hidden, w.diagnose(hidden, "^fail nat: .*does not forward the port"))
+			w.forward(hidden, w.diagnose(hidden, "^fail nat: .*the port is either not forwarded or blocked"))
 			w.cured(hidden)
 		},
 		"overlay":        func(w *world) { wrongInterface(w, "eth1", "172.18.0.%d/16", "^fail address: .* on eth1") },
@@ -292,7 +292,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 		"docker0":        func(w *world) { wrongInterface(w, "docker0", "172.17.0.1/16", "^fail bridge: ") },
 		"separate-local": func(w *world) { wrongInterface(w, "eth1", "172.19.%d.2/29", "^fail address: .* on eth1") },
 		"taken-for-all":  func(w *world) { takenAddress(w, 2, "^fail peer: 2 members .*no contact") },
-		"taken-for-one":  func(w *world) { takenAddress(w, 1, "^fail peer: n1 .*other members reach it") },
+		"taken-for-one":  func(w *world) { takenAddress(w, 1, "^fail peer: n1 .*other members can reach it") },
 		"wrong-port": func(w *world) {
 			w.start(2)
 			a := w.Add(process.Ours)
@@ -342,7 +342,7 @@ func takenAddress(w *world, misled int, want string) {
 		// The entry is permanent. Otherwise it follows the host that has last used ARP.
 		a.Host.IP("neigh replace " + addr + " lladdr " + w.hardwareAddr(winner) + " dev eth0")
 	}
-	remedy := w.diagnose(m[2], want+".*another host has the address of this agent", "maybe ^warn views: n2 ")
+	remedy := w.diagnose(m[2], want+".*another host is using this agent's address", "maybe ^warn views: n2 ")
 	witness := m[slices.IndexFunc(m, func(a agent) bool { return a.Node == w.part(remedy, `on (\w+), or on the router`) })]
 	showsThisHost := func() bool {
 		return strings.Contains(w.paste(witness, w.part(remedy, `between: (ip neigh show [^;]+)`)), w.part(remedy, `other than ([0-9a-f:]{17})`))
@@ -383,7 +383,7 @@ func (w *world) startOnWrongInterface(device, addr string) agent {
 // overlayDown has the symptom of wrongInterface, but the members should use that network.
 func overlayDown(w *world) {
 	a := w.startOnWrongInterface("eth1", "172.18.0.%d/16")
-	w.part(w.diagnose(a, "^fail address: .* on eth1"), "repair that network")
+	w.part(w.diagnose(a, "^fail address: .* on eth1"), "fix that network")
 	overlay := process.NewNetwork(w)
 	for i, member := range w.Agents {
 		member.Host.IP("link del eth1")

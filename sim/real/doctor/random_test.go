@@ -109,18 +109,18 @@ var claims = []struct {
 	expr  string
 	needs effect
 }{
-	{"peer: .*its agent runs.*(rejects|refused)", rejects},
-	{"peer: .*its agent runs", filters},
+	{"peer: .*its agent is running.*(rejects|refused)", rejects},
+	{"peer: .*its agent is running", filters},
 	{"peer: .*refuses connections", stopped | rejects},
-	{"peer: .*the agent is frozen", frozen},
-	{"peer: .*another program responds on its port", otherProgram},
+	{"peer: .*the agent may be frozen", frozen},
+	{"peer: .*a program that does not speak the gossip protocol responds on its port", otherProgram},
 	{"peer: .*no contact", unplugged | filters},
 	{"peer: .*a firewall rejects", rejects},
-	{"peer: .*the firewall of this host", blocksUDP},
-	{"peer: .*finds no host", unplugged},
+	{"peer: .*this host's firewall", blocksUDP},
+	{"peer: .*no host was found", unplugged},
 	{"peer: .*as after a shutdown", stopped | otherProgram | otherKey},
 	{"peer: .*no answer", unplugged | filters},
-	{"udp: .*only as replies", blocksNewUDP},
+	{"udp: .*only UDP replies", blocksNewUDP},
 	{"udp: ", blocksUDP | blocksNewUDP},
 	{"tcp: .*(rejects|refused)", rejects},
 	{"tcp: .*drops", blocksTCP | blocksInbound},
@@ -149,7 +149,7 @@ func (t *truth) justifies(c doctor.Check, members []agent) bool {
 		return t.of(t.observer)&unplugged != 0
 	case "inbound":
 		needs := blocksInbound | blocksTCP
-		if strings.Contains(line, "only as replies") {
+		if strings.Contains(line, "only UDP replies") {
 			needs = blocksNewUDP
 		}
 		return all(func(a agent) bool { return t.path(a, t.observer)&needs != 0 })
@@ -165,7 +165,7 @@ func (t *truth) justifies(c doctor.Check, members []agent) bool {
 	}
 	for _, claim := range claims {
 		if regexp.MustCompile(claim.expr).MatchString(line) {
-			runs := strings.Contains(line, "its agent runs") || c.ID != "peer"
+			runs := strings.Contains(line, "its agent is running") || c.ID != "peer"
 			return all(func(a agent) bool {
 				return t.path(t.observer, a)&claim.needs != 0 && (!runs || t.of(a)&notRunning == 0)
 			})

@@ -79,8 +79,8 @@ func TestRisksOfARestart(t *testing.T) {
 			w.risks(a)
 			w.Agents[0].MustRun(w, "tags", "-set", "port_http=80") // another server stays in service
 			a.MustRun(w, "tags", "-set", "drain_http=disk", "-delete", "dc")
-			w.risks(a, "tags: dc, drain_http; that ends a drain")
-			w.follow("write the present tags to the configuration")
+			w.risks(a, "tags: dc, drain_http; this would end a drain")
+			w.follow("write the current tags to the configuration")
 			w.setKeys(a, joins+`, "tags": {"port_http": "80", "drain_http": "disk", "v": "2"}`)
 			w.restartSafely(a)
 			w.awaitTag(a, "drain_http=disk")
@@ -90,7 +90,7 @@ func TestRisksOfARestart(t *testing.T) {
 			path := filepath.Join(w.TempDir(), "tags.json")
 			w.setKeys(a, fmt.Sprintf(`%s, "tags_file": %q`, joins, path))
 			w.risks(a, "tags: role")
-			w.follow("write the present tags to the tags file")
+			w.follow("write the current tags to the tags file")
 			testutil.WriteFile(w, path, `{"role": "web"}`)
 			w.restartSafely(a)
 			w.awaitTag(a, "role=web")
@@ -100,7 +100,7 @@ func TestRisksOfARestart(t *testing.T) {
 			snapshot := fmt.Sprintf(`"snapshot_path": %q, "rejoin_after_leave": true`, filepath.Join(w.TempDir(), "snapshot"))
 			for _, keys := range []string{"", snapshot, `"start_join": ["` + a.Bind + `"]`, `"retry_join": ["127.0.0.1:1"]`} {
 				w.setKeys(a, keys)
-				w.risks(a, "may stay alone")
+				w.risks(a, "may not rejoin")
 			}
 			w.setKeys(a, fmt.Sprintf(`"retry_join": [%q]`, w.part(w.advice, `add (\S+) to retry_join`)))
 			w.restartSafely(a)
@@ -110,12 +110,12 @@ func TestRisksOfARestart(t *testing.T) {
 			other := w.start(1)[0]
 			w.risks(a)
 			w.stop(seed)
-			w.risks(a, "no address of start_join", "may stay alone")
+			w.risks(a, "no address in start_join", "may not rejoin")
 			w.setKeys(a, joins+`, "retry_max_attempts": 1`)
-			w.risks(a, "no address of retry_join", "may stay alone")
+			w.risks(a, "no address in retry_join", "may not rejoin")
 			w.setKeys(a, fmt.Sprintf(`"start_join": ["SEED"], "retry_join": [%q]`, other.Bind))
-			w.risks(a, "no address of start_join")
-			w.follow("move the addresses of start_join", "remove retry_max_attempts")
+			w.risks(a, "no address in start_join")
+			w.follow("move the addresses from start_join", "remove retry_max_attempts")
 			w.setKeys(a, fmt.Sprintf(`"retry_join": ["SEED", %q]`, other.Bind))
 			w.risks(a)
 			w.stop(a)
@@ -131,7 +131,7 @@ func TestRisksOfARestart(t *testing.T) {
 			foreign.MustStart(w)
 			for _, address := range []string{foreign.Bind, "exec:false"} {
 				w.setKeys(a, fmt.Sprintf(`"start_join": [%q]`, address))
-				w.risks(a, "no address of start_join", "was not tested")
+				w.risks(a, "no address in start_join", "was not tested")
 				w.setKeys(a, fmt.Sprintf(`"retry_join": [%q, "SEED"]`, address))
 				w.risks(a)
 			}
@@ -141,7 +141,7 @@ func TestRisksOfARestart(t *testing.T) {
 			for keys, risk := range map[string]string{
 				`,`:                             "configuration has errors",
 				`"http_addr": "` + a.RPC + `"`:  "would",
-				`"advertise": "10.91.9.99"`:     "old values of: advertise",
+				`"advertise": "10.91.9.99"`:     "old values for: advertise",
 				`"cluster_label": "prod"`:       "skips a step",
 				`"encrypt_key": "` + key1 + `"`: "now has an encryption key",
 			} {

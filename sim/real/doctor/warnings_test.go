@@ -166,7 +166,7 @@ func hideSecrets(w *world) {
 	variable := w.part(restart("^warn config: -encrypt is visible"), `use -encrypt-file, (\w+) in the environment`)
 	a.Args = a.Args[:len(a.Args)-1]
 	run("var " + strings.Replace(variable, "_AGENT", "", 1) + "=" + key2)
-	run("var " + w.part(restart("^warn config: .* which other programs use"), `rename it to (\w+)`) + "=" + key2)
+	run("var " + w.part(restart("^warn config: .* which other programs also use"), `rename it to (\w+)`) + "=" + key2)
 	w.restart([]agent{a})
 	w.cured(a, "-quick")
 
@@ -201,7 +201,7 @@ func otherUser(w *world) {
 	for range 2 {
 		run("chown 0:0 key; chmod 644 key")
 		remedy := w.configProblems(a)
-		for _, command := range []string{`run (chgrp GROUP [^,;]+)`, `run (?:chgrp [^;]+&& )?(chmod [^,;]+)`} {
+		for _, command := range []string{`run (chgrp GROUP [^,;]+?)(?:,| with )`, `run (?:chgrp [^;]+&& )?(chmod [^,;]+)`} {
 			run(strings.Replace(w.part(remedy, command), "GROUP", nobody, 1))
 		}
 		agent.Kill()
@@ -237,7 +237,7 @@ func changedKey(w *world) {
 	w.must(a.AwaitReady(w.Context()))
 	for _, c := range []struct{ change, step, remedy string }{
 		{"echo " + key2 + " >key", "to use the configured key, delete keyring", "rm keyring"},
-		{"serf keygen >key", "otherwise restore the key of the cluster", "echo " + key2 + " >key"},
+		{"serf keygen >key", "otherwise restore the cluster's key", "echo " + key2 + " >key"},
 	} {
 		a.Kill()
 		run(c.change)

@@ -144,7 +144,7 @@ func (w *world) examineOnce(a agent, args ...string) (report doctor.Report) {
 const openRPC = "accepts commands without authentication"
 
 // noTimeServer is the warning about the clock of the machine that runs these tests.
-const noTimeServer = "the clock of this host is not synchronised"
+const noTimeServer = "this host's clock is not synchronised"
 
 // problems returns the warnings and failures, except openRPC and noTimeServer.
 func problems(r doctor.Report) []doctor.Check {
@@ -229,7 +229,7 @@ func compare(r doctor.Report, want []string) (remedy string, err error) {
 }
 
 // riskyRestart begins a remedy whose restart has risks.
-const riskyRestart = `a restart of this agent may do harm: first follow the findings "restart"; `
+const riskyRestart = `restarting this agent may be unsafe: deal with the "restart" findings first; `
 
 // withoutRestartRisks removes the risks that a remedy points to. Most scenarios have one, because
 // their first agent has no join address. TestRisksOfARestart is about them.

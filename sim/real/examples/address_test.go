@@ -82,7 +82,7 @@ func TestLibraryAnnouncesItsAddressInTheNetwork(t *testing.T) {
 		{network: "10.0.0.0/24", bind: "0.0.0.0:8401", advertise: "0.0.0.0:9000", want: hostAddr + ":9000"},
 		{network: "10.0.0.0/24", bind: "172.17.0.1:8401", remedy: "listens only on 172.17.0.1"},
 		{network: "10.0.0.0/24", bind: "0.0.0.0:8401", advertise: "172.17.0.1:8401", remedy: "set only one of them"},
-		{network: "10.1.0.0/24", bind: "0.0.0.0:8401", remedy: "correct Config.AdvertiseNetwork", isMissing: true},
+		{network: "10.1.0.0/24", bind: "0.0.0.0:8401", remedy: "fix Config.AdvertiseNetwork", isMissing: true},
 		{network: "0.0.0.0/0", bind: "0.0.0.0:8401", remedy: "to a smaller network"},
 		{network: "fe80::/64", bind: "0.0.0.0:8401", remedy: "link-local"},
 		{bind: "[::]:8401", remedy: "Config.Bind to 0.0.0.0"},

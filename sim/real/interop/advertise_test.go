@@ -116,7 +116,7 @@ func TestAgentBehindNATWarnsUntilItAdvertises(t *testing.T) {
 	seed.MustStart(t)
 	a := inner.NewAgent(process.Ours, "inner", anyAddress, "-join="+seed.Bind)
 	a.MustStart(t)
-	t.Log(a.AwaitLog(t, "because of NAT; forward 7946/UDP and 7946/TCP to this host, and set -advertise to the outer address").Text)
+	t.Log(a.AwaitLog(t, "because of NAT; forward 7946/UDP and 7946/TCP to this host, and set -advertise to the external address").Text)
 	a.Kill()
 	seed.Kill()
 	router.Nft("add chain ip nat in { type nat hook prerouting priority -100; }",

@@ -38,7 +38,7 @@ var intendedDifferences = map[string]difference{
 		return them, us
 	}},
 	"failed-members": {"this program warns of failed members that miss a change of keys", func(them, us outcome) (outcome, outcome) {
-		us.stderr = strings.TrimPrefix(us.stderr, "warning: failed members miss this change and may be locked out: gone\n")
+		us.stderr = strings.TrimPrefix(us.stderr, "warning: failed members will miss this change and may be locked out: gone\n")
 		return them, us
 	}},
 	"unknown-member": {"this program warns of a name that the agent does not know", func(them, us outcome) (outcome, outcome) {

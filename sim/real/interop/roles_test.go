@@ -49,7 +49,7 @@ func TestKeyIsNotUsedWhileDebiansAgentLacksIt(t *testing.T) {
 	// HashiCorp Serf does not check, and locks itself out.
 	late.cli(t, theirs, "keys", "-use="+keyTwo)
 	eventually(t, "serf doctor names the key", func() error {
-		if out, _ := a.cli(t, ours, "doctor"); !strings.Contains(out, "one side has missed a change of keys") {
+		if out, _ := a.cli(t, ours, "doctor"); !strings.Contains(out, "one side missed a key change") {
 			return errors.New(out)
 		}
 		return nil

@@ -77,7 +77,7 @@ func TestManyKeysDoNotCrashHashiCorpSerf(t *testing.T) {
 		return nil
 	})
 	s.keys(n1, "-list", 0, s.key+"  ", "[2/3]", "more keys than this list shows: n1, n2\n",
-		"were not asked, because so many keys can crash HashiCorp Serf: n3\n")
+		"were not queried, because this many keys can crash HashiCorp Serf: n3\n")
 	s.keys(n1, "-use="+keys[23], 0)
 	s.keys(n1, "-remove="+keys[23], 1, "no key was changed")
 	s.keys(n1, "-remove="+s.key, 0)

@@ -17,7 +17,7 @@ import (
 
 const (
 	failedHint     = "hint: restart these members or remove them with serf force-leave, then run the command again\n"
-	forceHint      = "hint: add -force only if the members that this agent cannot reach are gone for good; otherwise run the command again when it reaches them\n"
+	forceHint      = "hint: add -force only if the members that this agent cannot reach are gone for good; otherwise run the command again once they are reachable\n"
 	incompleteHint = "hint: the rotation may not be complete; run the command again\n"
 	missedSteps    = "replace the key file, delete the keyring file and restart the agent;"
 )
@@ -60,7 +60,7 @@ func TestUseAndRemovalWarnInAPipe(t *testing.T) {
 	s, n3, n4 := withFailedMember(t)
 	key := newKey()
 	s.keys(n4, "-install="+key, 0)
-	const warning = "warning: failed members miss this change and may be locked out: n3\n"
+	const warning = "warning: failed members will miss this change and may be locked out: n3\n"
 	s.keys(n4, "-use="+key, 0, warning)
 	s.keys(s.Agents[0], "-remove="+s.key, 0, warning)
 	s.replaceKeyFile(n3, key)
@@ -139,7 +139,7 @@ func TestRejectedAgentRefusesUntilItHasTheKey(t *testing.T) {
 	})
 	n3.Kill()
 	s.awaitStatus(n3, "failed")
-	s.keys(s.Agents[0], "-force -rotate="+key, 1, "or still accept an old key: n3\n")
+	s.keys(s.Agents[0], "-force -rotate="+key, 1, "or may still accept an old key: n3\n")
 	// a removed key is still accepted briefly
 	testutil.WriteFile(t, s.keyringFile(n3), `["`+newKey()+`"]`)
 	n3.MustStart(t)
@@ -158,7 +158,7 @@ func TestHashiCorpAgentReturnsWithANewKeyringFile(t *testing.T) {
 	s.keysWith(process.Ours, n3, "-rotate="+s.key, 0, "warning: this agent may not know all members: it runs HashiCorp Serf")
 	n3.Kill()
 	s.awaitStatus(n3, "failed")
-	s.keys(s.Agents[0], "-force -rotate="+key, 1, "or still accept an old key: n3\n")
+	s.keys(s.Agents[0], "-force -rotate="+key, 1, "or may still accept an old key: n3\n")
 	testutil.WriteFile(t, s.keyringFile(n3), `["`+key+`"]`)
 	s.restart(n3)
 	s.wantOnly(key, 3)
@@ -188,7 +188,7 @@ func TestSilentMembersReturnAfterAForcedRotation(t *testing.T) {
 	s, n1, n3 := withRareProbes(t)
 	n2, key := s.Agents[1], newKey()
 	testutil.Require(t, errors.Join(n2.Signal(syscall.SIGSTOP), n3.Signal(syscall.SIGSTOP)))
-	s.keys(n1, "-force -rotate="+key, 1, "the others may be locked out: n2, n3\n", missedSteps, `only a keyring file`, `write ["KEY"] to`)
+	s.keys(n1, "-force -rotate="+key, 1, "the rest may be locked out: n2, n3\n", missedSteps, `only a keyring file`, `write ["KEY"] to`)
 	s.replaceKeyFile(n3, key)
 	n2.Args = slices.DeleteFunc(n2.Args, func(arg string) bool { return strings.HasPrefix(arg, "-encrypt-file=") })
 	testutil.WriteFile(t, s.keyringFile(n2), `["`+key+`"]`)
@@ -202,7 +202,7 @@ func TestMemberWithoutKeyringFileSurvivesARestart(t *testing.T) {
 	n3.Args = slices.DeleteFunc(n3.Args, func(arg string) bool { return strings.HasPrefix(arg, "-keyring-file=") })
 	s.Join(n3)
 	s.AwaitAgreement()
-	s.keys(s.Agents[0], "-rotate="+key, 1, "would return to the old key at their next start: n3\n",
+	s.keys(s.Agents[0], "-rotate="+key, 1, "would revert to the old key when they restart: n3\n",
 		"run serf keys -use with the new key, replace their configured key, then run the command again\n")
 	s.keys(s.Agents[0], "-use="+key, 0)
 	testutil.WriteFile(t, s.keyFile(n3), key)
@@ -279,7 +279,7 @@ func TestRefusalLeadsToAMemberWithAnOldKey(t *testing.T) {
 	n1, n3, key := s.Agents[0], s.Agents[2], newKey()
 	n3.Kill()
 	s.awaitStatus(n3, "failed")
-	s.keys(n1, "-force -rotate="+key, 1, "or still accept an old key: n3\n")
+	s.keys(n1, "-force -rotate="+key, 1, "or may still accept an old key: n3\n")
 	n3.MustStart(t)
 	s.keys(n1, "-rotate="+key, 1, "hint: if they are running, one side may have missed a rotation; run serf doctor on both\n")
 	s.replaceKeyFile(n3, key)
@@ -291,7 +291,7 @@ func TestPlainClusterIsEncryptedByRestarts(t *testing.T) {
 	key := newKey()
 	s.Start(2, process.Ours)
 	s.keys(s.Agents[0], "-rotate="+key, 1,
-		"hint: the cluster is not encrypted; restart all agents with the same key in -encrypt-file, and with a -keyring-file\n")
+		"hint: the cluster is not encrypted; restart all agents with the same key in -encrypt-file and a -keyring-file\n")
 	for _, a := range s.Agents {
 		s.encrypt(a)
 		s.restart(a)

@@ -74,7 +74,7 @@ func TestDoctorWarnsWhileACheckPassesWithARedirect(t *testing.T) {
 		}
 	})
 	c.Join(web)
-	awaitDoctor(t, web, "the check of http passes only with a redirect to https://www.example.com/healthz", true)
+	awaitDoctor(t, web, "the check for http passes only with a redirect to https://www.example.com/healthz", true)
 	isExempt.Store(true)
 	awaitDoctor(t, web, "redirect", false)
 }

@@ -154,11 +154,11 @@ func TestAgentShowsAStuckList(t *testing.T) {
 
 	// Both remedies for a command that has gone work.
 	r.Kill()
-	await(out+" is no longer kept current", metric+"0")
+	await(out+" is no longer being updated", metric+"0")
 	r = start()
 	await("serf render keeps "+out+" current", metric+"1")
 	testutil.Require(t, r.Signal(syscall.SIGTERM))
-	await(out+" is no longer kept current", metric+"0")
+	await(out+" is no longer being updated", metric+"0")
 	testutil.Require(t, a.Signal(syscall.SIGHUP))
 	await("", "")
 }

@@ -19,7 +19,7 @@ func TestDoubtfulViewSelectsOnlyByNode(t *testing.T) {
 	testutil.Require(t, err)
 	s.Start(1, process.Ours, s.signed("-tag=role=web", "-retry-join="+silent[0])...)
 	for _, selection := range []string{"-all", "-tag=role=web", "-name=n1", "-all -status=alive"} {
-		s.run(1, args(selection+" sh"), `Error retrieving members: joining: .*`, `hint: .* -node can select only those in serf members`)
+		s.run(1, args(selection+" sh"), `Error retrieving members: joining: .*`, `hint: .* -node can select only the members that serf members lists`)
 	}
 	s.run(1, args("-node=n2 sh"), `Unknown member "n2".`, `hint: run serf doctor: this agent is joining.*`)
 	s.wantStarts("")
@@ -61,7 +61,7 @@ func TestFollowAndStopOfEndlessScript(t *testing.T) {
 	p, out, wait := s.background(args("-all -follow sh", script)...)
 	s.await("the output has arrived", func() bool { return strings.Count(out.String(), "| step1") == 2 })
 	testutil.Require(t, p.Signal(os.Interrupt))
-	s.await("the command stops", func() bool { return strings.Contains(out.String(), "Starting no more scripts") })
+	s.await("the command stops", func() bool { return strings.Contains(out.String(), "No more scripts will be started") })
 	testutil.Require(t, p.Signal(os.Interrupt))
 	wait(2, `n2 > started`, `n2 \| step1`, `unknown      n2  the command was interrupted`)
 	s.run(0, stopCommand(out.String()), `ok           n2 .* stopped 1 script`)

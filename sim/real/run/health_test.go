@@ -114,7 +114,7 @@ func TestDrainNeedsASignatureOrTheRightToChangeTags(t *testing.T) {
 	s.Add(process.Ours, flags...)
 	s.Join(s.Agents...)
 	s.AwaitAgreement()
-	s.run(1, args("-all -drain=1ms open"), `denied +n1 +-drain needs a signed handler, or the role operator`, `2 denied in .*`)
+	s.run(1, args("-all -drain=1ms open"), `denied +n1 +-drain requires a signed handler or the operator role`, `2 denied in .*`)
 	s.wantStarts("")
 	s.run(0, args("-all open"), `2 ok in .*`)
 	s.run(0, args("-all -drain=1ms sh"), `2 ok in .*`)
@@ -142,7 +142,7 @@ func TestHungServiceIsNotOKAfterAnInterruption(t *testing.T) {
 	p, out, wait := s.background(args(rolling+"-wait-healthy=1m -healthy-for=0 sh", hangsWeb1)...)
 	s.awaitText(out, "ok           web2")
 	testutil.Require(t, p.Signal(syscall.SIGTERM))
-	wait(2, `unknown +web1 +was ok, but then: the run ended before .*: check http: has not passed again`)
+	wait(2, `unknown +web1 +was ok, but then: the run ended before .*: check http: has not passed again yet`)
 }
 
 func TestInterruptedWaitForADrainedMemberIsUnknown(t *testing.T) {
@@ -174,5 +174,5 @@ func TestFirstDeployMaySetThePortOfItsCheck(t *testing.T) {
 func TestServiceThatWasDownDoesNotStopADrainedRun(t *testing.T) {
 	t.Parallel()
 	s := newServers(t, 2, "-tag=port_api=81", "-check=api=exec:false")
-	s.run(0, args(rolling+"-drain=1ms sh"), `ok +web1 .* api was already down, and was not awaited`, `2 ok in .*`)
+	s.run(0, args(rolling+"-drain=1ms sh"), `ok +web1 .* api was already down, so the run did not wait for it`, `2 ok in .*`)
 }

@@ -170,7 +170,7 @@ func TestAgentOutlivesTheLimitOfProcesses(t *testing.T) {
 			t.Fatalf("the agent has exited during\n%s", r.Stdout)
 		}
 	}
-	s.awaitCheck(a, "app", `down: fork/exec \S*/true: .*limit of processes\)`)
+	s.awaitCheck(a, "app", `down: fork/exec \S*/true: .*process limit\)`)
 	setLimit(48)
 	s.awaitCheck(a, "app", "up")
 }

@@ -44,7 +44,7 @@ func TestKeyInPlaceOfItsPathIsNotShown(t *testing.T) {
 			for _, r := range []process.Result{
 				serf(line, []string{"SERF_IDENTITY=" + value}), serf(line, nil, "-identity="+value), serf(line, nil, "-i", value),
 			} {
-				s.check(r.Status, 1, r.Stdout+r.Stderr, `.*looks like a key, and not like the path.*`, `hint: .*: `+regexp.QuoteMeta(load))
+				s.check(r.Status, 1, r.Stdout+r.Stderr, `.*looks like a key, not a file path.*`, `hint: .*: `+regexp.QuoteMeta(load))
 			}
 		}
 		serf(line, []string{"SERF_IDENTITY=" + key}, "-format=json")

@@ -38,7 +38,7 @@ func TestRunNamesHostsThatWereDownAtTheAgentsStart(t *testing.T) {
 	s.awaitServing(2)
 	s.await("the view is not doubtful", func() bool { return s.Agents[0].Run(t, "members", "-strict").Status == 0 })
 
-	const line, hint = "Not selected because the agent has not reached them since its start: ", "does not know their tags: db1, web3"
+	const line, hint = "Not selected because the agent has not reached them since it started: ", "their tags are unknown: db1, web3"
 	for _, c := range []struct {
 		flags          string
 		status         int

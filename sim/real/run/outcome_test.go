@@ -55,7 +55,7 @@ func TestEveryOutcome(t *testing.T) {
 		`1 failed, 1 unhealthy, 1 unknown, 1 denied, 1 no-handler, 1 busy, 1 unsupported, 1 unreachable, 1 ok in \d+\.\d s`,
 		`hint: add -status=alive, or remove \S+ with serf force-leave -rpc-addr=\S+ \S+`,
 		`hint: check what runs on unsupported: a program that embeds a member .*`,
-		`hint: to repeat the others, select them with -node=busy -node=denied -node=failed .* -node=unsupported`)
+		`hint: to retry the rest, select them with -node=busy -node=denied -node=failed .* -node=unsupported`)
 	s.wantStarts("failed ok unhealthy unknown")
 
 	s.run(0, args("-node=unknown -stop sh"))
@@ -156,7 +156,7 @@ func TestEndsWhileScriptRuns(t *testing.T) {
 			p, out, wait := s.background(args("-all -batch=1 sh", untilReleased+"; touch ended")...)
 			s.awaitStarts("n2")
 			tt.end(s, p, func() {
-				s.await("the command stops", func() bool { return strings.Contains(out.String(), "Starting no more scripts") })
+				s.await("the command stops", func() bool { return strings.Contains(out.String(), "No more scripts will be started") })
 			})
 			wait(2, tt.want, `skipped      n1`)
 			s.release()

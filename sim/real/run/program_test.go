@@ -176,7 +176,7 @@ func TestChecksAndListsLeaveNoProcesses(t *testing.T) {
 		})
 	}
 	s.awaitCheck(a, "background", "up")
-	s.awaitCheck(a, "stuck", "down: an earlier attempt has processes that have not exited")
+	s.awaitCheck(a, "stuck", "down: processes from an earlier attempt are still running")
 	if started, _ := s.running("stuck.pids"); started != 1 {
 		t.Errorf("%d attempts have started while the first one runs", started)
 	}
@@ -212,7 +212,7 @@ func TestHintSelectsAnyNameInAnyShell(t *testing.T) {
 	}
 	r, err := process.Run(s.command("-all", "-batch=5", "-keep-going", "x"))
 	testutil.Require(t, err)
-	s.check(r.Status, 2, r.Stdout+r.Stderr, `hint: to repeat the others, .*`)
+	s.check(r.Status, 2, r.Stdout+r.Stderr, `hint: to retry the rest, .*`)
 	_, flags, _ := strings.Cut(r.Stderr, "select them with ")
 	flags, _, _ = strings.Cut(flags, "\n")
 	for _, shell := range []string{"sh", "bash", "zsh", "fish"} {
@@ -234,7 +234,7 @@ func TestFaultsOfKeysAreNamed(t *testing.T) {
 	s.run(0, args("-all sh"), `Signed by alice .*`)
 
 	for _, c := range [][2]string{
-		{strings.ReplaceAll(key, "\n", "\r\n"), "the file has Windows line ends; .*"},
+		{strings.ReplaceAll(key, "\n", "\r\n"), "the file has Windows line endings; .*"},
 		{strings.ReplaceAll(key, "\n", " "), "the file is not a key that OpenSSH can read; .*"},
 		{strings.TrimSpace(key), "the file does not end with a newline; add one with: echo >> ci.key"},
 	} {
@@ -256,7 +256,7 @@ func TestFaultsOfKeysAreNamed(t *testing.T) {
 	s.run(0, args("-all -i pem sh"), `Signed by carol .*`)
 	r, err := process.Run(exec.Command(process.Ours, append(args("agent -validate -bind=127.0.0.1"), s.signed()...)...))
 	testutil.Require(t, err)
-	s.check(r.Status, 0, r.Stdout, `.*allowed:1: alice may run nothing: the line `+git, `.*allowed:3: carol may run sh`)
+	s.check(r.Status, 0, r.Stdout, `.*allowed:1: alice cannot run anything: the line `+git, `.*allowed:3: carol may run sh`)
 }
 
 func TestKeyInAFileSignsWhileSSHAgentIsHung(t *testing.T) {
@@ -268,8 +268,8 @@ func TestKeyInAFileSignsWhileSSHAgentIsHung(t *testing.T) {
 	defer hung.Close()
 	s.env = append(s.env, "SSH_AUTH_SOCK="+s.path("sock"))
 	_, _, wait := s.background(args("-all -i .ssh/id_ed25519 sh")...)
-	s.run(0, args("-all sh"), `warning: ssh-agent has not responded .*`, `Signed by alice .*`)
-	wait(0, `warning: ssh-agent has not responded .*`, `Signed by alice .*`)
+	s.run(0, args("-all sh"), `warning: ssh-agent did not respond .*`, `Signed by alice .*`)
+	wait(0, `warning: ssh-agent did not respond .*`, `Signed by alice .*`)
 }
 
 func TestProcessOneOfAContainerReapsOrphans(t *testing.T) {

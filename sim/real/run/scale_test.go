@@ -52,7 +52,7 @@ func TestSilentMembersDoNotFalsifyOtherRuns(t *testing.T) {
 	for range 8 {
 		s.background(args("-name=n([3-9]|10) sh")...)
 	}
-	agents[0].AwaitLog(t, "Too many outgoing requests of serf run")
+	agents[0].AwaitLog(t, "Too many outgoing requests for serf run")
 	s.run(0, args("-node=n1 -timeout=5s sh"), `1 ok in .*`)
 	_, out, _ := s.background(args("-node=n2 -timeout=5s sh")...)
 	s.await("n2 has an outcome", func() bool { return strings.Contains(out.String(), " in ") })

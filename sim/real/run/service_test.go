@@ -62,7 +62,7 @@ func TestWorkerWithoutAPortHasAHealthGate(t *testing.T) {
 	s.Start(1, process.Ours, s.signed("-tag=port_worker=1", "-tag=port_ssh=22", "-check=worker=exec:test ! -e "+s.path("n1.down"))...)
 	s.run(0, args("-service=worker -wait-healthy=1m -healthy-for=0 sh"), `1 ok in .*`)
 	s.run(2, args("-service=worker -wait-healthy=1s sh", breaks), `unhealthy +n1 .* check worker: .*`)
-	s.run(1, args("-service=ssh -wait-healthy=1s sh"), `unsupported +n1 +no check of ssh for -wait-healthy`)
+	s.run(1, args("-service=ssh -wait-healthy=1s sh"), `unsupported +n1 +no check for ssh for -wait-healthy`)
 }
 
 // Two of four servers are in maintenance, so half of those that work is one server.

@@ -82,10 +82,10 @@ func TestRemediesForKeysWork(t *testing.T) {
 	s.run(1, args("-all sh"), `denied       n1  key is not allowed: .* does not allow serf:sh`)
 	testutil.Require(t, os.Chmod(s.path("allowed"), 0o660))
 	s.run(1, args("-all deploy"), `denied       n1  key is not allowed: its allowed_signers_file is unusable; see its log`)
-	s.Agents[0].AwaitLog(t, "the group or others can write it")
+	s.Agents[0].AwaitLog(t, "it is writable by group or others")
 
 	s.env = append(s.env, "PATH="+s.dir)
-	s.run(1, args("-all deploy"), `Signing needs ssh-keygen of OpenSSH, which is not in PATH\.`)
+	s.run(1, args("-all deploy"), `Signing requires OpenSSH's ssh-keygen, which is not in PATH\.`)
 	s.wantStarts("n1")
 }
 

@@ -98,7 +98,7 @@ func TestSyntaxErrorsAreFoundWithoutRunningAnything(t *testing.T) {
 		// A shell that runs a script does so up to the line with the error.
 		for _, script := range []string{"echo a >ran\necho 'b", "echo a >ran\nif true; then", "set +n\necho a >ran\n("} {
 			r := s.run(process.Ours, "agent", "-validate", "-bind=127.0.0.1", "-event-handler=user="+script)
-			if !strings.Contains(r.Stdout+r.Stderr, "finds a syntax error") {
+			if !strings.Contains(r.Stdout+r.Stderr, "reports a syntax error") {
 				t.Errorf("handler %q: %+v", script, r)
 			}
 			r = s.run(process.Ours, "render", "-template=template", "-out=out", "-reload="+script)

@@ -78,7 +78,7 @@ func TestEveryHostEndsWithTheValue(t *testing.T) {
 
 	cutPower(t, off)
 	testutil.Want(t, "the output", a.MustRun(t, "values", "-set", "maintenance=on"),
-		"Members that have the change: 2\nMembers that get it when they return: n3\n")
+		"Members that have the change: 2\nMembers that will get it when they return: n3\n")
 	added := addHost(t, c)
 	all := []*host{a, b, off, added}
 	boot(t, c, off, added)
