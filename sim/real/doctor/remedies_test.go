@@ -41,8 +41,8 @@ var warningSources = []string{
 // pointer matches a step that only refers to the manual.
 var pointer = regexp.MustCompile(`^see the manual: (\S+)$`)
 
-// changes matches a step with a verb that needs a scenario.
-var changes = regexp.MustCompile(`(^|[,:] |otherwise )(add|allow|clear|copy|correct|delete|free|give|open|reload|remove|rename|` +
+// changes matches a step with a verb that needs a scenario. "start with" is not such a verb.
+var changes = regexp.MustCompile(`(^|[,:] |otherwise )(add|allow|clear|copy|correct|delete|fix|free|give|open|reload|remove|rename|` +
 	`repair|replace|restart|restore|set|start|stop|undo|use|write) `)
 
 func TestEachStepOfARemedyIsListed(t *testing.T) {
@@ -61,7 +61,7 @@ func TestEachStepOfARemedyIsListed(t *testing.T) {
 			if !printed[step] {
 				t.Errorf("%s: doctor no longer prints: %s", listPath, step)
 			}
-			if heading == harmless && changes.MatchString(step) {
+			if heading == harmless && changes.MatchString(strings.ReplaceAll(step, "start with ", "begin with ")) {
 				t.Errorf("%s: this step changes something: %s", listPath, step)
 			}
 		}

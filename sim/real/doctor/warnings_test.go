@@ -37,6 +37,8 @@ func TestWarningsOfTheStart(t *testing.T) {
 	}
 	const stepsPerScenario = 12 // more would delay the end of the suite
 	mistakes := sections(t, warningsPath)
+	// This remedy is part of the problem's sentence, so it is not a step that the list could have.
+	mistakes["as in HOST:8125"] = []string{`conf '"statsd_addr": "127.0.0.1"'`, `conf '"statsd_addr": "127.0.0.1:8125"'`}
 	for steps := range slices.Chunk(slices.Sorted(maps.Keys(mistakes)), stepsPerScenario) {
 		scenarios[fmt.Sprint("input-", len(scenarios))] = func(w *world) { correctInput(w, steps, mistakes) }
 	}
