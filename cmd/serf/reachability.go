@@ -185,7 +185,7 @@ func (t *reachabilityTest) verdict() error {
 	case len(t.duplicates) > 0:
 		return exit{status: exitFailure}
 	case t.unasked != "":
-		t.printf("Successfully contacted all live nodes known to this agent, but not: %s\n", t.unasked)
+		t.printf("Successfully contacted all live nodes that this agent knows, but not: %s\n", t.unasked)
 		return nil
 	default:
 		t.printf("Successfully contacted all live nodes\n")
