@@ -113,7 +113,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.awaitFailure(m[0], m[2])
 			w.diagnose(m[2], "^fail agent: .*the agent may be frozen")
 			remedy := w.diagnose(m[0], "^fail peer: n3 .*the agent may be frozen")
-			pid, _ := strconv.Atoi(w.part(w.paste(m[2], w.part(remedy, `ss -ltnp '.*'`)), `pid=(\d+)`))
+			pid, _ := strconv.Atoi(w.part(w.paste(m[2], w.part(remedy, `ss -ltnp '[^']*'`)), `pid=(\d+)`))
 			if pid != m[2].PID() {
 				w.Fatalf("the remedy names the process %d, want %d", pid, m[2].PID())
 			}

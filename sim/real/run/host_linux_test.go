@@ -40,7 +40,8 @@ func TestHungProgramsDoNotStopTheAgent(t *testing.T) {
 	s.awaitOutput(peer, "members", a.Node+` .* alive .*down_app=80`)
 	release()
 	s.awaitOutput(peer, "members", a.Node+` .* alive .*port_app=80`)
-	if strings.Contains(peer.Log(), "EventMemberFailed") || strings.Contains(a.Log(), "processes that") {
+	if strings.Contains(peer.Log(), "EventMemberFailed") || strings.Contains(a.Log(), "processes that") ||
+		strings.Contains(a.Log(), "processes from an earlier attempt") {
 		t.Errorf("got the logs\n%s\n%s", peer.Log(), a.Log())
 	}
 }
