@@ -40,7 +40,8 @@ func TestHungProgramsDoNotStopTheAgent(t *testing.T) {
 	s.awaitOutput(peer, "members", a.Node+` .* alive .*down_app=80`)
 	release()
 	s.awaitOutput(peer, "members", a.Node+` .* alive .*port_app=80`)
-	if strings.Contains(peer.Log(), "EventMemberFailed") || strings.Contains(a.Log(), "processes that") {
+	if strings.Contains(peer.Log(), "EventMemberFailed") || strings.Contains(a.Log(), "processes that") ||
+		strings.Contains(a.Log(), "processes from an earlier attempt") {
 		t.Errorf("got the logs\n%s\n%s", peer.Log(), a.Log())
 	}
 }
@@ -170,7 +171,7 @@ func TestAgentOutlivesTheLimitOfProcesses(t *testing.T) {
 			t.Fatalf("the agent has exited during\n%s", r.Stdout)
 		}
 	}
-	s.awaitCheck(a, "app", `down: fork/exec \S*/true: .*limit of processes\)`)
+	s.awaitCheck(a, "app", `down: fork/exec \S*/true: .*process limit\)`)
 	setLimit(48)
 	s.awaitCheck(a, "app", "up")
 }
