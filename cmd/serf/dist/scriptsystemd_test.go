@@ -83,12 +83,12 @@ func TestOnlyASlowVersionGetsAdviceToWaitLonger(t *testing.T) {
 
 	for _, flag := range []string{"-format=text", "-follow"} {
 		out := h.run("! " + release + flag + " -wait-healthy=10s crashes")
-		h.wants(out, "reverted to v1", "crashes has crashed on ", "journalctl -u shop")
+		h.wants(out, "reverted to v1", "crashes crashed on ", "journalctl -u shop")
 		if strings.Contains(out, "-wait-healthy") {
 			t.Errorf("got advice to wait longer for a version that has crashed:\n%s", out)
 		}
 	}
-	h.wants(h.run("! "+release+"-wait-healthy=10s slow"), "reverted to v1", "raise that flag")
+	h.wants(h.run("! "+release+"-wait-healthy=10s slow"), "reverted to v1", "raise -wait-healthy")
 
 	// The revert's note does not make the command repeat the error.
 	out := h.run("! " + release + "missing")

@@ -28,7 +28,7 @@ serf_files:
 	})
 	s.step("remove a file that is in use", func(s *site) {
 		s.write("host_vars/web1.yml", "serf_settings: {rpc_auth_file: /etc/serf/token}")
-		s.rejects("", "/etc/serf/token has left serf_files")
+		s.rejects("", "/etc/serf/token was removed from serf_files")
 	})
 	s.step("use TLS", func(s *site) {
 		s.local("openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -addext subjectAltName=DNS:a.example.com -keyout key -out crt")
@@ -97,7 +97,7 @@ func TestMistakeBreaksOnlyOneHost(t *testing.T) {
 	s.step("typos", func(s *site) {
 		s.write("host_vars/web1.yml", "serf_tags: {ssh_port: '22'}")
 		s.write("host_vars/web2.yml", "serf_settings: {checks: [ssh=tcp], event_handlers: [/opt/none]}")
-		s.rejects("", "port_ssh has left serf_tags", "'/opt/none' cannot be run")
+		s.rejects("", "port_ssh was removed from serf_tags", "'/opt/none' cannot be run")
 		s.local("rm -r host_vars")
 	})
 	s.step("lost settings", func(s *site) {

@@ -102,7 +102,7 @@ func TestExampleFollowsItsFiles(t *testing.T) {
 		s.edit("UNIT=shop", "UNTI=shop")
 		s.rejects("", "/etc/serf/apps/http.conf, line 4: unknown setting UNTI")
 		s.edit("UNTI=shop", "UNIT=shpo")
-		s.rejects("", "names shpo.service, which the host would lack")
+		s.rejects("", "is shpo.service, which would be missing on the host")
 		s.edit("UNIT=shpo", "UNIT=shop")
 	})
 	s.step("HTTPS", func(s *site) {
@@ -117,7 +117,7 @@ func TestExampleFollowsItsFiles(t *testing.T) {
 		s.wants(s.local("curl -s --noproxy '*' --cacert crt.pem --connect-to ::lb1: https://www.example.com/"), "v1")
 
 		s.edit(entry, "# "+entry)
-		s.rejects("", "/etc/ssl/site.pem has left serf_files, but serf-render@nginx.service needs it")
+		s.rejects("", "/etc/ssl/site.pem was removed from serf_files, but serf-render@nginx.service needs it")
 		s.edit("# "+entry, entry)
 	})
 	s.step("a wrong certificate", func(s *site) {
@@ -168,7 +168,7 @@ func TestGuideRejectsATypoBeforeTheFirstRelease(t *testing.T) {
 	if err == nil {
 		t.Error("the run has succeeded")
 	}
-	s.wants(string(output), "nginx rejects the template of serf-render@nginx.service", "invalid parameter 'max_fail=0'")
+	s.wants(string(output), "nginx rejects the template for serf-render@nginx.service", "invalid parameter 'max_fail=0'")
 	s.on("lb1", "test ! -e "+siteFile+"; systemctl restart nginx")
 }
 
@@ -184,7 +184,7 @@ func TestExampleSparesOtherSites(t *testing.T) {
 	const good, bad = "client_max_body_size 100m;", "client_max_bodysize 100m;"
 	s.step("nginx rejects the template on a new load balancer", func(s *site) {
 		s.editFile("nginx.tmpl", good, bad)
-		s.keeps("lb1", func() { s.fails("", "does not take its new list", "certificates", "journalctl -u nginx") })
+		s.keeps("lb1", func() { s.fails("", "did not load its new list", "certificates", "journalctl -u nginx") })
 		s.wants(s.on("lb2", "journalctl -u nginx"), "client_max_bodysize")
 		s.on("lb2", "systemctl stop serf-render@nginx nginx; systemctl start serf-render@nginx nginx")
 		s.editFile("nginx.tmpl", bad, good)
@@ -195,14 +195,14 @@ func TestExampleSparesOtherSites(t *testing.T) {
 	})
 	s.step("nginx rejects a changed template", func(s *site) {
 		s.editFile("nginx.tmpl", good, bad)
-		s.keeps("lb2", func() { s.losesNoRequest(func() { s.fails("", "does not take its new list") }) })
+		s.keeps("lb2", func() { s.losesNoRequest(func() { s.fails("", "did not load its new list") }) })
 		s.editFile("nginx.tmpl", bad, good)
 		s.play("")
 		s.on("lb1 lb2", "nginx -t")
 	})
 	s.step("serf render rejects a changed template", func(s *site) {
 		s.editFile("nginx.tmpl", ".HostPort", ".Hostport")
-		s.keeps("lb2", func() { s.fails("", "serf-render@nginx.service does not start") })
+		s.keeps("lb2", func() { s.fails("", "serf-render@nginx.service failed to start") })
 		s.editFile("nginx.tmpl", ".Hostport", ".HostPort")
 		s.play("")
 		s.mustRelease("v2")
@@ -210,7 +210,7 @@ func TestExampleSparesOtherSites(t *testing.T) {
 	s.step("a stopped serf render stays stopped", func(s *site) {
 		s.on("lb2", "systemctl stop serf-render@nginx")
 		s.editFile("nginx.tmpl", "100m", "200m")
-		s.wants(s.play(""), "serf-render@nginx.service does not run")
+		s.wants(s.play(""), "serf-render@nginx.service is not running")
 		s.on("lb1", "grep 200m "+siteFile)
 		s.on("lb2", "! systemctl is-active serf-render@nginx")
 	})

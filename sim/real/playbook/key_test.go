@@ -13,9 +13,9 @@ func TestClusterOwnsTheKey(t *testing.T) {
 		s.on("web2", "systemctl start serf")
 		const onlyOldKey = "lb1: {ansible_port: 23}\n    web1: {ansible_port: 23}\n    web3:"
 		s.edit("lb1:\n    web1:", onlyOldKey)
-		s.rejects("--limit web2,web3", "lb1, web1 may have a later key")
+		s.rejects("--limit web2,web3", "lb1, web1 may have a newer key")
 		s.edit(onlyOldKey, "lb1:\n    web1:")
-		s.wants(s.play("-vvv"), "has missed a rotation")
+		s.wants(s.play("-vvv"), "the host missed a rotation")
 		s.wantsMembers(3)
 		s.wants(s.on("web2", "cat /var/lib/serf/keyring.json"), key)
 		s.wantsSecret(key)
@@ -36,7 +36,7 @@ func TestClusterOwnsTheKey(t *testing.T) {
 	s.step("an inventory has only a new host", func(s *site) {
 		const hosts = "lb1:\n    web1:\n    web2:"
 		s.edit(hosts, "web3:")
-		s.rejects("", "list all hosts of the cluster")
+		s.rejects("", "list all hosts in the cluster")
 		s.edit("web3:", hosts+"\n    web3:")
 	})
 	s.step("the hosts outside the limit cannot be evaluated", func(s *site) {

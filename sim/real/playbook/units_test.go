@@ -16,30 +16,30 @@ func TestUnitIsEnabledAlwaysAndStartedOnce(t *testing.T) {
 	s.step("it crashes after its first start", func(s *site) {
 		s.write("host_vars/web1.yml", unit("ExecStart=/bin/sleep never"))
 		s.keeps("web1", func() { s.wants(s.play("--check"), "enable a.service", "start a.service") })
-		s.fails("", "a.service crashes after its start")
+		s.fails("", "a.service crashes after starting")
 	})
 	s.step("it is corrected", func(s *site) {
 		s.write("host_vars/web1.yml", listed)
-		s.lacks(s.play(""), "does not run")
+		s.lacks(s.play(""), "is not running")
 		s.on("web1", "systemctl is-enabled a; systemctl is-active a")
 	})
 	s.step("it is stopped and disabled", func(s *site) {
 		s.on("web1", "systemctl disable --now a")
-		s.wants(s.play(""), "a.service does not run")
+		s.wants(s.play(""), "a.service is not running")
 		s.on("web1", "systemctl is-enabled a; ! systemctl is-active a")
 		s.on("web1", "systemctl start a")
 	})
 	s.step("a new unit stops it", func(s *site) {
 		s.put("web1", "/etc/systemd/system/b.service", "[Unit]\nConflicts=a.service\n[Service]\n"+sleeps+"\n[Install]\nWantedBy=multi-user.target")
 		s.write("host_vars/web1.yml", "serf_units: [a.service, b.service]\n"+onlyFile)
-		s.fails("", "a.service ran before the change")
+		s.fails("", "a.service was running before the change")
 		s.on("web1", "systemctl disable b; systemctl start a")
 		s.write("host_vars/web1.yml", listed)
 		s.play("")
 	})
 	s.step("it leaves the list", func(s *site) {
 		s.write("host_vars/web1.yml", onlyFile)
-		s.wants(s.play(""), "a.service has left serf_units")
+		s.wants(s.play(""), "a.service was removed from serf_units")
 		s.on("web1", "systemctl is-enabled a; systemctl is-active a")
 	})
 	s.step("its file leaves serf_files", func(s *site) {
@@ -52,7 +52,7 @@ func TestUnitIsEnabledAlwaysAndStartedOnce(t *testing.T) {
 	s.step("it is masked", func(s *site) {
 		s.on("web1", "systemctl mask nginx")
 		s.write("host_vars/web1.yml", "serf_units: [nginx.service]")
-		s.rejects("", "nginx.service of serf_units is masked")
+		s.rejects("", "nginx.service in serf_units is masked")
 	})
 }
 
@@ -89,7 +89,7 @@ serf_files:
     owner: admin
     mode: "0600"
     content: "ARCHIVE=file:///{version}\nFILE=a\nFOLDER=/srv\nUNIT=later\n"`)
-	s.wants(s.play(""), "sudo ignores /etc/sudoers.d/serf.conf", "until it has later.service")
+	s.wants(s.play(""), "sudo ignores /etc/sudoers.d/serf.conf", "until later.service (UNIT in")
 
 	s.on("web2", "echo , >>/etc/serf/serf.json")
 	s.wants(s.play(""), "write /etc/serf/serf.json")

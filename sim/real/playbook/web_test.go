@@ -69,7 +69,7 @@ func TestSiteKeepsServing(t *testing.T) {
 	})
 	s.step("package without the install script", func(s *site) {
 		s.repack("0.10.0", "rm usr/lib/serf/install-archive")
-		s.rejects("", "web1, web2: serf_package lacks /usr/lib/serf/install-archive")
+		s.rejects("", "web1, web2: serf_package does not contain /usr/lib/serf/install-archive")
 	})
 	s.step("downgrade during a release", func(s *site) {
 		s.local("cp old.deb bin/*.deb")
@@ -92,7 +92,7 @@ func TestSiteKeepsServing(t *testing.T) {
 	})
 	s.step("replace the signer", func(s *site) {
 		s.write("allowed_signers", s.on("lb1", "cd /root; rm ci.key; "+s.block("deploy.md", "### 1. Create a key")))
-		s.wants(s.play(""), "release that version again", "a signer is added")
+		s.wants(s.play(""), "release that version again", "this run adds a signer")
 		s.on("lb1", release+"v2")
 	})
 	s.step("lose the drop-in", func(s *site) {
@@ -103,7 +103,7 @@ func TestSiteKeepsServing(t *testing.T) {
 	s.step("lock serf render out", func(s *site) {
 		s.write("host_vars/lb1.yml", "serf_settings: {rpc_addr: '127.0.0.1:7000'}")
 		s.on("lb1", "serf tags -delete lists_http; systemctl stop serf")
-		s.fails("", "unit no longer reaches the agent")
+		s.fails("", "unit can no longer reach the agent")
 		s.on("lb1", "echo SERF_RPC_ADDR=127.0.0.1:7000 >>/etc/serf/render/nginx.conf; systemctl restart serf-render@nginx")
 		s.play("")
 	})

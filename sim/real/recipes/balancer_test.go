@@ -155,12 +155,12 @@ func testNginx(s *site) {
 	lb.write("/etc/nginx/conf.d/clash.conf", "server { listen "+lb.RPC+"; }")
 	webs[1].sh("serf tags -delete drain_http")
 	webs[0].sh("serf tags -set drain_http=disk")
-	lb.awaitRenderLog("has no new child")
+	lb.awaitRenderLog("did not start a new child")
 	tr.awaitServers("web1")
 	lb.sh("rm /etc/nginx/conf.d/clash.conf")
 	tr.awaitServers("web2")
 	// Until this load is confirmed, a typo would restore the list before it.
-	lb.awaitRenderLog("resolved: cannot reload.*has no new child")
+	lb.awaitRenderLog("resolved: cannot reload.*did not start a new child")
 
 	checkRejectedTemplate(lb, tr)
 }
@@ -181,7 +181,7 @@ func checkRejectedTemplate(lb *balancer, tr *traffic) {
 	correct := lb.read(template)
 	lb.write(template, strings.Replace(correct, "server {{", "srever {{", 1))
 	lb.sh(reload)
-	lb.awaitRenderLog(`cannot reload.*unknown directive.*the previous file is restored`)
+	lb.awaitRenderLog(`cannot reload.*unknown directive.*the previous file was restored`)
 	lb.await("nginx -t 2>&1", "test is successful")
 	tr.awaitServers("web2")
 

@@ -25,7 +25,7 @@ func (w *wholeSite) awaitKept(reason string) {
 	w.Helper()
 	for _, lb := range w.balancers {
 		for _, h := range w.webs {
-			lb.awaitRenderLog(h.Node + ` \S+ is listed: (` + reason + `).* it passes the check`)
+			lb.awaitRenderLog(h.Node + ` \S+ is listed: (` + reason + `).* its check passes`)
 		}
 	}
 	w.awaitLists(w.webs...)
@@ -59,13 +59,13 @@ func testGossipIsCut(s *site) {
 		lb.Kill()
 		lb.MustStart(s)
 	}
-	w.awaitKept("the agent does not know")
+	w.awaitKept("the member is not in the agent's list")
 	w.wantNoRemovals()
 	for _, lb := range w.balancers {
 		lb.sh("systemctl restart " + lb.unit)
 		lb.awaitRenderLog("render: reloaded")
 	}
-	w.awaitKept("the agent does not know")
+	w.awaitKept("the member is not in the agent's list")
 	w.wantNoRemovals()
 
 	web2.setHealthy(false)
@@ -91,13 +91,13 @@ func testAllAgentsExit(s *site) {
 	for _, h := range s.hosts {
 		h.Kill()
 	}
-	w.awaitKept("the agent does not respond")
+	w.awaitKept("the agent is not responding")
 	for _, h := range s.hosts {
 		h.MustStart(s)
 	}
 	w.awaitStatus("alive", allServers)
 	for _, lb := range w.balancers {
-		lb.awaitRenderLog(`(?s)does not respond(.*is listed: announced){3}`)
+		lb.awaitRenderLog(`(?s)is not responding(.*is listed: announced){3}`)
 	}
 	w.wantNoRemovals()
 
@@ -136,7 +136,7 @@ func testAllServersAreReplaced(s *site) {
 	web4.sh("service nginx stop")
 	web5.sh("serf tags -set drain_http=disk")
 	for _, lb := range w.balancers {
-		lb.awaitRenderLog("keeps its previous list")
+		lb.awaitRenderLog("its previous list is kept")
 	}
 	w.awaitLists(web5)
 	w.awaitServers("web5")

@@ -74,14 +74,14 @@ func rollBackDuringAStutter(w *wholeSite) {
 	for _, h := range w.webs {
 		h.sh("rm /srv/releases/*/healthz")
 	}
-	output := w.awaitEnd("status 2", "The rollback to v1.2.2 is committed, but has not finished", "v1.2.2 is the wanted version now",
+	output := w.awaitEnd("status 2", "The rollback to v1.2.2 is committed, but has not finished", "v1.2.2 is now the wanted version",
 		"To return to that: serf release .* v1.2.3")
 	for _, h := range w.webs {
 		h.sh("for v in /srv/releases/*; do touch $v/healthz; done")
 	}
 	w.webs[0].expect("readlink /srv/current", 0, "v1.2.2")
 	w.startClients(allServers)
-	repeat := regexp.MustCompile(`repeat: (.*)`).FindStringSubmatch(output)
+	repeat := regexp.MustCompile(`rerun: (.*)`).FindStringSubmatch(output)
 	if repeat == nil {
 		w.Fatalf("the ending names no repeat:\n%s", output)
 	}

@@ -85,7 +85,7 @@ class Key(unittest.TestCase):
               stopped("c")], "abc", "^b: /etc/serf/gossip.key has a new key"),
             ("only a stopped agent has the key", [stopped("a"), bare("c")], "c", "b may have a"),
             ("only a lone agent has the key",
-             [running("a", sees="a"), bare("c")], "c", "b may have a later key"),
+             [running("a", sees="a"), bare("c")], "c", "b may have a newer key"),
             ("no key, and a silent host", [bare("a"), bare("b")], "ab", "c cannot be inspected"),
             ("the key files are lost",
              [replace(stopped("a"), key=None), bare("b"), bare("c")], "abc", "a had a key"),
@@ -105,7 +105,7 @@ class Key(unittest.TestCase):
         decision = run(*(replace(propose(h), changes=[]) for h in hosts))
         self.assertEqual(decision.changes, {
             "a": [], "b": ["write the key file"],
-            "c": ["replace the key, because the host has missed a rotation"]})
+            "c": ["replace the key, because the host missed a rotation"]})
         self.assertEqual(decision.order, Order(together=["c"], serial=["b"]))
         self.assertEqual(decision.orders["c"].old_key, "old")
 
@@ -149,7 +149,7 @@ class Conflicts(unittest.TestCase):
         for case, hosts, limit, message in [
             ("one name", [a, replace(b, new_name="a"), c], "abc", "a, b would have the same name"),
             ("the name of a silent host", [propose(running("a")), replace(c, new_name="b")],
-             "c", "c: The member at 10.0.0.2 has the name 'b'"),
+             "c", "c: The member at 10.0.0.2 is already named 'b'"),
             ("an unknown seed", [a, replace(b, seeds=["10.0.0.9"]), c], "abc", "b: 10.0.0.9 in"),
             ("no seed in the run", [a, b, c], "c", "c would have no agent to join"),
             ("one host in the run", [a, b, c], "a", "a would have no agent to join"),
@@ -158,7 +158,7 @@ class Conflicts(unittest.TestCase):
                 run(*hosts, limit=limit)
 
     def test_two_names_of_one_host(self) -> None:
-        with self.assertRaisesRegex(Stop, "a, b lead to the same host"):
+        with self.assertRaisesRegex(Stop, "a, b point to the same host"):
             decide.decide(["a", "b"], {"a": propose(bare("a"))}, {"b": bare("a")})
 
 
@@ -174,4 +174,4 @@ class Input(unittest.TestCase):
         with self.assertRaises(Stop) as stop:
             decide.main(list("abcd"), plans, [("d", '{"problem": "Foreign."}')])
         self.assertEqual(stop.exception.args,
-                         ("a, c: Wrong.", "b: Python has failed.", "d: Foreign."))
+                         ("a, c: Wrong.", "b: Python failed.", "d: Foreign."))

@@ -105,8 +105,8 @@ class Changes(unittest.TestCase):
             ("a.service", "active", "", "release the wanted version again now."),
             ("a.socket", "active", "no", "stop a.socket b.service && .* start a.socket"),
             ("a.socket", "active", "yes", "stop a.socket && sudo systemctl start a.socket"),
-            ("a.socket", "inactive", "no", "only after its next start."),
-            ("a.timer", "active", "", "needs no restart for a new schedule."),
+            ("a.socket", "inactive", "no", "until its next start."),
+            ("a.timer", "active", "", "does not need a restart for a new schedule."),
         ]:
             with self.subTest(name=name, state=state, accept=accept):
                 status = systemd.parse_status(f"Id={name}\nLoadState=loaded\nActiveState={state}\n"
@@ -184,7 +184,7 @@ class Checks(unittest.TestCase):
         for text, problem in [("WantedBy=present.target", ""),
                               (" RequiredBy = absent.target present.target", ""),
                               ("WantedBy=app@%i.service", ""),
-                              ("WantedBy=typo.target", "lacks typo.target"),
+                              ("WantedBy=typo.target", "typo.target does not exist"),
                               ("WantedBy=\nAlias=a", "cannot be enabled"),
                               ("#WantedBy=present.target", "cannot be enabled")]:
             with self.subTest(text):

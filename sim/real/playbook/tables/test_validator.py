@@ -39,12 +39,12 @@ class Validate(unittest.TestCase):
         for value in "", "true", "true %%s", ["true", "%s"], True, "true\0 %s", "true '%s":
             with self.subTest(value):
                 self.assertRegex(self.error_of(value),
-                                 "^/none/a in serf_files: validate (must be|has an open quote)")
+                                 "^/none/a in serf_files: validate (must be|has an unclosed quote)")
 
     def test_operators_of_a_shell_are_rejected(self) -> None:
         for word in "&&", "||", "|", ";":
             with self.subTest(word):
-                self.assertIn(f"has {word}, but", self.error_of(f"true '%s' {word} 'false'"))
+                self.assertIn(f"contains {word}, but", self.error_of(f"true '%s' {word} 'false'"))
 
     def test_a_failure_names_file_command_and_status_but_no_output(self) -> None:
         for command, message in [("""sh -c 'cat "$0"; cat "$0" >&2; exit 3' %s""", "status 3"),
@@ -59,7 +59,7 @@ class Validate(unittest.TestCase):
 
     def test_a_hung_command_is_ended(self) -> None:
         with mock.patch("validator.TIMEOUT_SECONDS", 0.1):
-            self.assertIn("has not ended within 0.1 s", self.error_of("tail -f %s"))
+            self.assertIn("timed out after 0.1 s", self.error_of("tail -f %s"))
 
     def test_no_background_process_remains(self) -> None:
         os.mkfifo(self.copy + ".pipe")
