@@ -19,7 +19,7 @@ var (
 )
 
 // canConfirm is what quickDoctor prints on a load balancer whose tag is right.
-const quickDoctor, canConfirm = "serf doctor -quick", "can confirm the drains"
+const quickDoctor, canConfirm = "serf doctor -quick", "can confirm drains"
 
 // balancer is a host with nginx, HAProxy, Caddy or Traefik, whose list of servers is rendered.
 type balancer struct {
@@ -200,7 +200,7 @@ func testSecondApplicationInNginx(s *site) {
 	lb.sh(s.printed(secondSection, "sed"))
 	const status = "curl -s -o /dev/null -w '%{http_code}' 127.0.0.1:8080"
 	lb.await(status, "^502$")
-	lb.await(quickDoctor, `has no server of the service "api"`)
+	lb.await(quickDoctor, `does not list any servers for the service "api"`)
 	webs[2].sh("serf tags -set drain_http=disk")
 	tr.awaitServers("web1 web2")
 	webs[0].sh("serf tags -set port_api=80")

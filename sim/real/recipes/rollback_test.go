@@ -75,7 +75,7 @@ func rollBackDuringAStutter(w *wholeSite) {
 		h.sh("rm /srv/releases/*/healthz")
 	}
 	output := w.awaitEnd("status 2", "The rollback to v1.2.2 is committed, but has not finished", "v1.2.2 is now the wanted version",
-		"To return to that: serf release .* v1.2.3")
+		"To return to that version: serf release .* v1.2.3")
 	for _, h := range w.webs {
 		h.sh("for v in /srv/releases/*; do touch $v/healthz; done")
 	}
