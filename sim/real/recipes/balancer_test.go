@@ -19,7 +19,7 @@ var (
 )
 
 // canConfirm is what quickDoctor prints on a load balancer whose tag is right.
-const quickDoctor, canConfirm = "serf doctor -quick", "can confirm the drains"
+const quickDoctor, canConfirm = "serf doctor -quick", "can confirm drains"
 
 // balancer is a host with nginx, HAProxy, Caddy or Traefik, whose list of servers is rendered.
 type balancer struct {
@@ -155,12 +155,12 @@ func testNginx(s *site) {
 	lb.write("/etc/nginx/conf.d/clash.conf", "server { listen "+lb.RPC+"; }")
 	webs[1].sh("serf tags -delete drain_http")
 	webs[0].sh("serf tags -set drain_http=disk")
-	lb.awaitRenderLog("has no new child")
+	lb.awaitRenderLog("did not start a new child")
 	tr.awaitServers("web1")
 	lb.sh("rm /etc/nginx/conf.d/clash.conf")
 	tr.awaitServers("web2")
 	// Until this load is confirmed, a typo would restore the list before it.
-	lb.awaitRenderLog("resolved: cannot reload.*has no new child")
+	lb.awaitRenderLog("resolved: cannot reload.*did not start a new child")
 
 	checkRejectedTemplate(lb, tr)
 }
@@ -181,7 +181,7 @@ func checkRejectedTemplate(lb *balancer, tr *traffic) {
 	correct := lb.read(template)
 	lb.write(template, strings.Replace(correct, "server {{", "srever {{", 1))
 	lb.sh(reload)
-	lb.awaitRenderLog(`cannot reload.*unknown directive.*the previous file is restored`)
+	lb.awaitRenderLog(`cannot reload.*unknown directive.*the previous file was restored`)
 	lb.await("nginx -t 2>&1", "test is successful")
 	tr.awaitServers("web2")
 
@@ -200,7 +200,7 @@ func testSecondApplicationInNginx(s *site) {
 	lb.sh(s.printed(secondSection, "sed"))
 	const status = "curl -s -o /dev/null -w '%{http_code}' 127.0.0.1:8080"
 	lb.await(status, "^502$")
-	lb.await(quickDoctor, `has no server of the service "api"`)
+	lb.await(quickDoctor, `does not list any servers for the service "api"`)
 	webs[2].sh("serf tags -set drain_http=disk")
 	tr.awaitServers("web1 web2")
 	webs[0].sh("serf tags -set port_api=80")
