@@ -44,7 +44,7 @@ func (a *busyAgent) wantAllRun(t *testing.T) {
 	testutil.Want(t, "the events that have run", string(ran), "1\n2\n3\n")
 }
 
-const runsBacklog = `Running scripts for queued user events before the exit`
+const runsBacklog = `Running scripts for queued user events before exiting`
 
 func TestQueuedEventsRunAfterALeave(t *testing.T) {
 	for name, leave := range map[string]func(a *busyAgent, url string) error{

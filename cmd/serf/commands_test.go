@@ -84,7 +84,7 @@ var unknownNope = regexp.MustCompile(`^warning: unknown member "nope" .*\n`)
 // exceptWarnings returns standard error without the warnings that successes cause on purpose: that
 // the agent is alone for "serf keys", and that it does not know the name "nope".
 func exceptWarnings(errs *bytes.Buffer) string {
-	text := strings.TrimPrefix(errs.String(), "warning: a is not set; serf values lists the names\n") // a repeated deletion
+	text := strings.TrimPrefix(errs.String(), "warning: a is not set; run serf values to list all values\n") // a repeated deletion
 	return unknownNope.ReplaceAllString(strings.TrimPrefix(text, aloneWarning+"\n"), "")
 }
 

@@ -94,7 +94,7 @@ func warningsOfEntries(t *testing.T, out string) (entries []string) {
 }
 
 func TestWarningsOfRunsAndReleasesAreInTheEntries(t *testing.T) {
-	const unreacted = "Stopped the release of v2 by ci on the servers; its command has not reacted, and may have been killed"
+	const unreacted = "Stopped the release of v2 by ci on the servers; its command did not respond and may have been killed"
 	for name, test := range map[string]struct {
 		flag          string
 		before, after func(releaseOutput)

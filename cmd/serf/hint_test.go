@@ -61,7 +61,7 @@ func TestClosedConnectionHintsAtAProxy(t *testing.T) {
 		_ = c.Close()
 	})
 	const want = "hint: the agent closed the connection: it exited, or it is HashiCorp Serf and rejected a regular expression; " +
-		"if a proxy is in between, it may have closed the connection: raise its idle timeout\n"
+		"if you connect through a proxy, it may have closed the connection, so raise its idle timeout\n"
 	for _, args := range append([][]string{{"doctor"}}, networkCommands...) {
 		if args[0] == "leave" || args[0] == "watch" { // they expect that the agent exits
 			continue

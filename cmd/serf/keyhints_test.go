@@ -86,7 +86,7 @@ func (b *stepResults) RemoveKey(context.Context, string, rpc.KeyOptions) (*agent
 
 func TestStoppedRotationSaysWhatToDo(t *testing.T) {
 	type results = map[string]agent.KeyResult
-	const rival = "keep its key if it has succeeded"
+	const rival = "keep its key if it succeeded"
 	objection := agent.KeyResult{NumErr: 1, Messages: map[string]string{"db": "objection"}}
 	fullDisk := agent.KeyResult{NumErr: 1, Messages: map[string]string{"db": "disk full"}, NotStored: []string{"db", "web1"}}
 	onlyNew := map[string]int{keyForAll: 3}

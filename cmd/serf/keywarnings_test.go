@@ -48,7 +48,7 @@ func TestKeyChangesWarnInAPipe(t *testing.T) {
 		{agent.KeyResult{NumNodes: 2, Failed: []string{"a", "b"}}, failedMembersWarning + "a, b\n", `"failed":["a","b"]`},
 		{agent.KeyResult{NumNodes: 2, Left: []string{"a\n"}}, leftMembersWarning + printable("a\n") + "\n", `"left":["`},
 		{agent.KeyResult{NumNodes: 2, Unnamed: 3}, "warning: at least 3 more members have failed or left; " +
-			"serf members on other hosts lists them\n", `"unnamed":3`},
+			"run serf members on other hosts to list them\n", `"unnamed":3`},
 	} {
 		addr := serveBackend(t, withView(&keyResults{result: tt.result}, agent.ViewJoined), rpc.ServerConfig{})
 		for _, action := range []string{"-rotate=", "-use=", "-remove="} {
@@ -123,7 +123,7 @@ func TestReadingCommandsWarnOfADoubtfulView(t *testing.T) {
 	addr := serveBackend(t, withView(&cutOff{}, agent.ViewIsolated, "web2", "web3"), rpc.ServerConfig{})
 	for _, tt := range []struct{ command, text, field string }{
 		{"keys -list", "]\n", `"keys":{`},
-		{"reachability", "all live nodes that this agent knows, but not: web2, web3\n", `"reachable":false`},
+		{"reachability", "all live nodes known to this agent, but not: web2, web3\n", `"reachable":false`},
 	} {
 		out, warnings, status := runOn(addr, false, strings.Fields(tt.command)...)
 		if status != 0 || !strings.HasSuffix(out, tt.text) ||

@@ -111,7 +111,7 @@ func TestPipeThatReplacesACredentialIsNotOpened(t *testing.T) {
 			if c.logIn(t, addr, "wrong") == nil {
 				t.Error("a wrong token was accepted")
 			}
-			a.awaitOutput(t, `Failed to reload .*`+name+`: a pipe is read only at the start`)
+			a.awaitOutput(t, `Failed to reload .*`+name+`: a pipe is only read at startup`)
 			if name == "token" {
 				a.signals <- syscall.SIGHUP
 				a.awaitOutput(t, "Failed to reload configs")
@@ -154,7 +154,7 @@ func TestPipeWithoutAWriterIsNamed(t *testing.T) {
 	a.signals <- syscall.SIGHUP
 	a.awaitOutput(t, "Still reading .*config, ")
 	a.signals <- syscall.SIGHUP
-	a.awaitOutput(t, "Waiting for the previous reload to end")
+	a.awaitOutput(t, "Waiting for the previous reload to finish")
 	testutil.Require(t, os.Rename(config, config+".pipe"))
 	testutil.WriteFile(t, config, `{"tags": {"a": "b"}}`)
 	testutil.WriteFile(t, config+".pipe", "{}")

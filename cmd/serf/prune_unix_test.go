@@ -64,7 +64,7 @@ func TestPruneRemovesAndPrintsMembers(t *testing.T) {
 	}{
 		{[]string{"-dry-run", lister}, 0, "-v\nw1\n", "-v\nc d\nw1\n"},
 		{[]string{lister, "-dry-run"}, 1, "Specify one program", "-v\nc d\nw1\n"},
-		{[]string{"-tag=role=web", "-tag=role=worker", lister}, 1, "-tag role is given twice", "-v\nc d\nw1\n"},
+		{[]string{"-tag=role=web", "-tag=role=worker", lister}, 1, "-tag role was given twice", "-v\nc d\nw1\n"},
 		{[]string{"-tag=role=", lister}, 1, "-tag role has no value", "-v\nc d\nw1\n"},
 		{[]string{"no-such lister"}, 1, "Nothing was pruned: cannot start no-such lister: ", "-v\nc d\nw1\n"},
 		{[]string{"-tag=role=web|wo", lister}, 0, "-v\n", "c d\nw1\n"},

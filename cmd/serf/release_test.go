@@ -55,14 +55,14 @@ func TestHintsOfAReleaseAreSafe(t *testing.T) {
 		"slow, and undone":         {"", failed, "up", wire.Unknown, cause{MayGoOn: true, Reverted: true}, nil},
 		"silent, but alive":        {"", failed, "up", wire.Unreachable, cause{}, nil},
 		"name for a shell":         {"-rpc-auth=secret", failed, "-a;b", wire.Unreachable, cause{MemberFailed: true}, []string{"serf force-leave -prune -- '-a;b'"}},
-		"all are in maintenance":   {"", tooFew, "down", wire.Skipped, cause{}, []string{"end its maintenance"}},
-		"a lower -min-up may work": {"-min-up=2", tooFew, "up", wire.Skipped, cause{}, []string{"if fewer can carry the load"}},
+		"all are in maintenance":   {"", tooFew, "down", wire.Skipped, cause{}, []string{"take one out of maintenance"}},
+		"a lower -min-up may work": {"-min-up=2", tooFew, "up", wire.Skipped, cause{}, []string{"if fewer servers can handle the load"}},
 		"hung script": {"-i=key -rpc-addr=127.0.0.2:1", failed, "up", wire.Unknown, cause{MayGoOn: true},
 			[]string{"serf release -rpc-addr=127.0.0.2:1 -stop -service=http -node=up -identity=key"}},
 		"two versions": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}}, "up", wire.OK, cause{},
-			[]string{"may differ until then; see what they have with serf release -list -service=http"}},
+			[]string{"may differ until then; check their versions with serf release -list -service=http"}},
 		"later release": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}, Cause: cause{Superseded: true}},
-			"up", wire.Unknown, cause{MayGoOn: true}, []string{"see its result with serf release -list -service=http"}},
+			"up", wire.Unknown, cause{MayGoOn: true}, []string{"check its result with serf release -list -service=http"}},
 	} {
 		p := new(program)
 		c, err := parse(t.Context(), p.releaseCommand(), strings.Fields(tt.flags+" -service=http v2"))

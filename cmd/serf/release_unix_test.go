@@ -177,5 +177,5 @@ func TestWarningOfAStopIsInTheJSON(t *testing.T) {
 	out, errs, status := runOn(s.addr, false, "release", "-service=db", "-i", s.key, "-stop", "-format=json")
 	testutil.Want(t, "exit status", status, 0)
 	testutil.Want(t, "standard error", errs, "")
-	testutil.WantList(t, "entries", warningsOfEntries(t, out), "n1: No server has reported a release in progress")
+	testutil.WantList(t, "entries", warningsOfEntries(t, out), "n1: No server reported a release in progress")
 }

@@ -98,7 +98,7 @@ var storiesOfCommits = []story{
 		c, resume := s.commitRollback(shortWait)
 		s.set("web2.broken")
 		resume()
-		s.end(c, 2, "repair or drain web2")
+		s.end(c, 2, "fix or drain web2")
 		s.clear("web2.broken")
 		s.followTo(c, "v1")
 	}},
@@ -150,7 +150,7 @@ var storiesWithoutCommit = []story{
 	}},
 	{advice.RollBackPastWanted, "RollBackPastWanted/all go down", func(s *stage) {
 		c := s.loseSiteDuringRelease(3, "v2.broken", "v3.broken")
-		s.awaitText(c, "^Only if there is no shared cause, roll back to the version before v2: ")
+		s.awaitText(c, "^If you have ruled out a shared cause, roll back to the version before v2: ")
 		s.followTo(c, "v1")
 	}},
 	{advice.RestartWanted, "RestartWanted/all go down", func(s *stage) {
@@ -213,7 +213,7 @@ func (s *stage) releaseWithoutDatabase(version string) *runningCommand {
 	s.set("database.away")
 	defer s.clear("database.away")
 	s.awaitUp()
-	return s.end(s.release(shortWait+"-batch=100% -min-up=0 "+version), 2, "no server reports that it serves")
+	return s.end(s.release(shortWait+"-batch=100% -min-up=0 "+version), 2, "no server reports that it is serving")
 }
 
 // loseSiteDuringRelease sets the files while web2 installs v3, and returns when that release has
@@ -227,7 +227,7 @@ func (s *stage) loseSiteDuringRelease(servers int, files ...string) *runningComm
 	}
 	s.awaitUp()
 	resume()
-	return s.end(c, 2, `^Serving now: no server .*\nNo server is known to serve any more, so first look for a shared cause`)
+	return s.end(c, 2, `^Serving now: no server .*\nNo server is known to be serving any more\. First look for a shared cause`)
 }
 
 var storiesOfStops = []story{
@@ -247,7 +247,7 @@ var storiesOfStops = []story{
 		s.awaitUp()
 		c, _ := s.holdRelease("web2", "v3")
 		s.awaitList(`web1 +v3 +serving`)
-		stop := s.end(s.stopRelease(""), 0, `^No server is known to serve the wanted version v2\. Only if it works`)
+		stop := s.end(s.stopRelease(""), 0, `^No server is known to be serving the wanted version v2\. Only if it works`)
 		s.end(c, 2)
 		s.followTo(stop, "v1")
 	}},
@@ -262,7 +262,7 @@ var storiesOfStops = []story{
 		c, _ := s.commitRollback("")
 		s.cancel(c, 2)
 		s.awaitList(`web2 .*\nWanted before`) // nothing is in progress
-		s.followTo(s.end(s.stopRelease(""), 0, `^v1 is the wanted version, and still spreads to web2\.`), "v2")
+		s.followTo(s.end(s.stopRelease(""), 0, `^v1 is the wanted version and is still rolling out to web2\.`), "v2")
 	}},
 	{advice.StopRelease, "StopRelease", func(s *stage) {
 		s.serve(2, "v1")
@@ -303,7 +303,7 @@ var storiesOfHints = []story{
 	{advice.UntagBalancer, "UntagBalancer", func(s *stage) {
 		s.serve(2, "v1", "v2")
 		s.addBalancers("lb1") // without serf render
-		s.end(s.release("v1"), 0, "^warning: .* has passed the load balancer lb1, which could not confirm drains: no serf render")
+		s.end(s.release("v1"), 0, "^warning: .* bypassed the load balancer lb1, which could not confirm drains: no serf render")
 		s.followOn("lb1", s.end(s.release("v3"), 1, `^Plan: each drain must be confirmed by lb1\.$`))
 		s.end(s.release("v3"), 0)
 		s.wantServing("v3")
@@ -337,7 +337,7 @@ var storiesOfHints = []story{
 		s.serve(2, "v1", "v2")
 		fix, _ := s.holdRelease("web2", "v3")
 		rollback := s.release("v1")
-		s.awaitText(rollback, `still waiting for its turn: .*\nhint: only if a script hangs on web2, `)
+		s.awaitText(rollback, `still waiting for its turn: .*\nhint: if a script on web2 is really hung, `)
 		s.follow(rollback, "stopped 1 script")
 		s.end(rollback, 0)
 		s.end(fix, 2)
@@ -346,7 +346,7 @@ var storiesOfHints = []story{
 	{advice.StopAwaited, "StopAwaited/own script", func(s *stage) {
 		s.serve(2, "v1")
 		c, _ := s.holdRelease("web1", "v2")
-		s.awaitText(c, `still waiting for its script\nhint: only if a script hangs on web1, `)
+		s.awaitText(c, `still waiting for its script\nhint: if a script on web1 is really hung, `)
 		s.follow(c, "stopped 1 script")
 		s.end(c, 2, "reverted to v1")
 		s.wantServing("v1")
@@ -385,7 +385,7 @@ func (s *stage) releaseAfterForgottenDrain(words string) {
 	s.serve(2, "v1")
 	s.end(s.paste("web2", "serf tags -set drain_http=disk"), 0)
 	s.awaitUp("web1")
-	s.followOn("web2", s.end(s.release(words), 1, `^hint: if the maintenance of web2 \(drain_http=disk\) is over`))
+	s.followOn("web2", s.end(s.release(words), 1, `^hint: if maintenance on web2 \(drain_http=disk\) is over`))
 	s.end(s.release(words), 0)
 	testutil.Want(s, "the version of web2", s.read("web2.version"), "v2")
 	s.awaitUp(s.servers...)
@@ -396,7 +396,7 @@ func TestSlowVersionIsReleasedWithALongerWait(t *testing.T) {
 	s := newStage(t, advice.Purposes)
 	s.serve(2, "v1")
 	s.set("v2.broken") // until it has started
-	s.end(s.release("-wait-healthy=2s v2"), 2, `^v2 has not passed its check on web1 within -wait-healthy=2s\. .* still starting, raise that flag`)
+	s.end(s.release("-wait-healthy=2s v2"), 2, `^v2 did not pass its check on web1 within -wait-healthy=2s\. .* still starting, raise -wait-healthy`)
 	c := s.release("-wait-healthy=3m v2")
 	s.awaitText(c, "^web1: after .* still waiting for its check to pass")
 	s.clear("v2.broken")

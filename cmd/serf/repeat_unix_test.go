@@ -44,7 +44,7 @@ func TestHandlerRunsAgainAfterDoubtfulView(t *testing.T) {
 				t.Fatal("got a strict list before the join")
 			}
 			_ = script.Close()
-			a.awaitOutput(t, "failed during a doubtful view")
+			a.awaitOutput(t, "failed while the view was doubtful")
 			b := startAgent(program{}, "n2", "-join="+gossip)
 			defer b.stop()
 			a.awaitOutput(t, `Event 'member-join' script output: n1\n`)

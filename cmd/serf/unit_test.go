@@ -127,7 +127,7 @@ func TestInputsAreBounded(t *testing.T) {
 		p := program{stdin: bytes.NewReader(make([]byte, size))}
 		for _, from := range []string{path, "-"} {
 			b, err := p.input(from)
-			if tooMuch := size > inputBytesMax; (err != nil) != tooMuch || (tooMuch && !strings.Contains(err.Error(), "has more than 65536 bytes")) {
+			if tooMuch := size > inputBytesMax; (err != nil) != tooMuch || (tooMuch && !strings.Contains(err.Error(), "is larger than 65536 bytes")) {
 				t.Errorf("%d bytes from %s: got %d, %v", size, from, len(b), err)
 			}
 		}

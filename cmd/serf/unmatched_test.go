@@ -17,7 +17,7 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 	addr := fakeAgent(t, rpc.ServerConfig{})
 	const wholeValue = "hint: no member matches; filters must match the whole value"
 	const tagless = "hint: no live member has matching tags"
-	const partial = "warning: -tag matches only a part of the value on "
+	const partial = "warning: -tag matches only part of the value on "
 	const itself = " is the address of this agent; to join another agent on the same host, add its port"
 	for _, tt := range []struct {
 		args string // separated by spaces
@@ -55,7 +55,7 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		{"force-leave -prune old", ""},
 		{"event -coalesce false x", `hint: this sent an event named "false"`},
 		{"event -- deploy -coalesce", ""},
-		{"keys -use=MDEyMzQ1Njc4OWFiY2RlZg==", "warning: failed members miss this change and may be locked out: db\nwarning: these members have left"},
+		{"keys -use=MDEyMzQ1Njc4OWFiY2RlZg==", "warning: failed members will miss this change and may be locked out: db\nwarning: these members have left"},
 		{"keys -list", "hint: primary key on 1 of 2 members"},
 	} {
 		args := strings.Fields(tt.args)
@@ -83,7 +83,7 @@ func (f *forgetful) Stats() map[string]map[string]string { return f.stats }
 func TestUnknownNamesAreReportedEverywhere(t *testing.T) {
 	type stats = map[string]map[string]string
 	const unknown = `warning: unknown member "db" on this agent; `
-	const seeList, onlyOthers = unknown + "see serf members\n", unknown + "the command affects only members that know this name\n"
+	const seeList, onlyOthers = unknown + "see serf members\n", unknown + "the command takes effect only on members that list this name\n"
 	const doubtful = unknown + "its member list may be incomplete, because it is isolated; run serf doctor\n"
 	for name, tt := range map[string]struct {
 		stats             stats
@@ -99,7 +99,7 @@ func TestUnknownNamesAreReportedEverywhere(t *testing.T) {
 			for _, terminal := range []bool{false, true} {
 				out, errs, status := runOn(addr, terminal, strings.Fields(args)...)
 				if terminal {
-					errs, _, _ = strings.Cut(errs, "hint: check whether all members got it")
+					errs, _, _ = strings.Cut(errs, "hint: check whether all members received it")
 				}
 				if status != 0 || errs != want || strings.Contains(out, "db") {
 					t.Errorf("%s: serf %s: got status %d, %q and %q, want %q", name, args, status, out, errs, want)

@@ -34,7 +34,7 @@ func TestValidateNamesFilesWithoutPermission(t *testing.T) {
 			"==> Failed to setup snapshot: failed to open snapshot: open " + path("secret") + denied,
 			"==> Failed to read keyring file: open " + path("ring") + denied,
 			"==> Failed to read tags file: open " + path("tags") + denied,
-			"==> hint: this process runs as user ",
+			"==> hint: this process is running as user ",
 		}},
 		{[]string{"-rpc-addr=unix://" + path("sock")}, 1, []string{"listen unix " + path("sock") + ": bind" + denied}},
 		{[]string{"-config-file=" + path("secret")}, 1, []string{"==> Error reading '" + path("secret") + "': open " + path("secret") + denied}},
@@ -42,8 +42,8 @@ func TestValidateNamesFilesWithoutPermission(t *testing.T) {
 		{[]string{"-snapshot=" + path("snapshot")}, 0, []string{"==> Warning: 'snapshot_path' (-snapshot) cannot be written"}},
 		{[]string{"-snapshot=" + path("new")}, 0, []string{"cannot be written", "open " + path("new") + denied}},
 		{[]string{"-keyring-file=" + path("keys.json"), "-tags-file=" + path("new")}, 0, []string{
-			"==> Warning: 'keyring_file' (-keyring-file) cannot be written, so changes of keys (serf keys) will fail on this host: ",
-			"==> Warning: 'tags_file' (-tags-file) cannot be written, so changes of tags (serf tags) will be lost at the next start: ",
+			"==> Warning: 'keyring_file' (-keyring-file) cannot be written, so key changes (serf keys) will fail on this host: ",
+			"==> Warning: 'tags_file' (-tags-file) cannot be written, so tag changes (serf tags) will be lost on restart: ",
 			"==> Configuration is valid\n",
 		}},
 	} {

@@ -186,7 +186,7 @@ func TestValidateKeepsASecretReadableForTheAgent(t *testing.T) {
 
 func TestSnapshotPathOfAnotherProgramIsLeftAlone(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "shop.json")
-	const content, problem = `{"port": 80}`, "shop.json: the file is not a snapshot; correct snapshot_path"
+	const content, problem = `{"port": 80}`, "shop.json: the file is not a snapshot; fix snapshot_path"
 	testutil.WriteFile(t, path, content)
 	if out, status := validateOutput(t, "-snapshot="+path); status != 1 || !strings.Contains(out, problem) {
 		t.Errorf("exit status %d\n%s", status, out)

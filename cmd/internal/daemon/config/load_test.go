@@ -40,7 +40,7 @@ func TestLoadErrorNamesTheFile(t *testing.T) {
 		{"missing.json", "Error reading 'DIR/missing.json': open DIR/missing.json: no such file or directory"},
 		{"d", "Error decoding 'DIR/d/bad.json': unexpected EOF\nhint: the file ends too early: a }, a ] or a \" is missing"},
 		{"d/bad.json", "Error decoding 'DIR/d/bad.json': unexpected EOF\nhint: the file ends too early: a }, a ] or a \" is missing"},
-		{"large.json", fmt.Sprintf("Error reading 'DIR/large.json': DIR/large.json has more than %d bytes", FileBytesMax)},
+		{"large.json", fmt.Sprintf("Error reading 'DIR/large.json': DIR/large.json is larger than %d bytes", FileBytesMax)},
 	} {
 		_, err := Load([]string{filepath.Join(dir, tt.path)}, nil)
 		want := strings.ReplaceAll(tt.want, "DIR", dir)

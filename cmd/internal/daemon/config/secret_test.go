@@ -30,7 +30,7 @@ func TestSecretsAreFoundInFilesAndTheEnvironment(t *testing.T) {
 		{name: "missing", file: in("missing"), err: "failed to read 'encrypt_key_file' (-encrypt-file): open DIR/missing: no such file or directory"},
 		{name: "empty", file: in("empty"), err: "failed to read 'encrypt_key_file' (-encrypt-file): DIR/empty is empty"},
 		{name: "large", file: in("large"),
-			err: "failed to read 'encrypt_key_file' (-encrypt-file): DIR/large has more than 4096 bytes"},
+			err: "failed to read 'encrypt_key_file' (-encrypt-file): DIR/large is larger than 4096 bytes"},
 	} {
 		s := Secrets{Env: environment("SERF_AGENT_ENCRYPT_KEY", tt.env)}
 		c := Config{EncryptKey: tt.key, EncryptKeyFile: tt.file}
