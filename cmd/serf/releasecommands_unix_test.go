@@ -247,7 +247,7 @@ var storiesOfStops = []story{
 		s.awaitUp()
 		c, _ := s.holdRelease("web2", "v3")
 		s.awaitList(`web1 +v3 +serving`)
-		stop := s.end(s.stopRelease(""), 0, `^No server is known to be serving the wanted version v2\. Only if it works`)
+		stop := s.end(s.stopRelease(""), 0, `^No server is known to be serving the wanted version v2\. Return to it only if you know it works`)
 		s.end(c, 2)
 		s.followTo(stop, "v1")
 	}},
@@ -415,7 +415,7 @@ func TestEachNoReplyHasItsHint(t *testing.T) {
 	s.end(s.paste("ci", "serf join "+app.LocalAddr().String()), 0)
 	s.awaitUp("app")
 	for _, line := range []string{"run -node=app deploy", "release -service=http v1", "release -service=http -stop", "release -service=http -list"} {
-		s.end(s.paste("ci", "serf "+line), -1, "no reply: HashiCorp Serf or an embedded member$", "^hint: check what runs on app.*: a program that embeds a member ")
+		s.end(s.paste("ci", "serf "+line), -1, "no reply: HashiCorp Serf or an embedded member$", "^hint: check what runs on app.*: neither HashiCorp Serf nor a program that embeds a member ")
 	}
 }
 

@@ -83,7 +83,7 @@ func TestDoctorLeadsToTheLogOfAFailedRun(t *testing.T) {
 		t.Fatalf("exit status %d:\n%s", status, out)
 	}
 	out, _, _ := runOn(addr, false, "doctor")
-	_, text, found := strings.Cut(out, `the log of the agent has it after "`)
+	_, text, found := strings.Cut(out, `search the agent's log for "`)
 	text, _, _ = strings.Cut(text, `"`)
 	if !found {
 		t.Fatalf("no remedy in:\n%s", out)

@@ -38,8 +38,8 @@ func TestLoadErrorNamesTheFile(t *testing.T) {
 	dir := files(t, map[string]string{"d/bad.json": "{", "large.json": strings.Repeat(" ", FileBytesMax+1)})
 	for _, tt := range []struct{ path, want string }{
 		{"missing.json", "Error reading 'DIR/missing.json': open DIR/missing.json: no such file or directory"},
-		{"d", "Error decoding 'DIR/d/bad.json': unexpected EOF\nhint: the file ends too early: a }, a ] or a \" is missing"},
-		{"d/bad.json", "Error decoding 'DIR/d/bad.json': unexpected EOF\nhint: the file ends too early: a }, a ] or a \" is missing"},
+		{"d", "Error decoding 'DIR/d/bad.json': unexpected EOF\nhint: unexpected end of file: a closing }, ] or \" is missing"},
+		{"d/bad.json", "Error decoding 'DIR/d/bad.json': unexpected EOF\nhint: unexpected end of file: a closing }, ] or \" is missing"},
 		{"large.json", fmt.Sprintf("Error reading 'DIR/large.json': DIR/large.json is larger than %d bytes", FileBytesMax)},
 	} {
 		_, err := Load([]string{filepath.Join(dir, tt.path)}, nil)

@@ -64,8 +64,8 @@ func TestResolveErrors(t *testing.T) {
 		{"handler", func(c *Config) { c.EventHandlers = []string{"foo=bar", "member-join,user:a=b=c", "user:,x:y=z"} },
 			"Invalid event script: Event 'foo' invoking 'bar'\nInvalid event script: Event 'x:y' invoking 'z'\n" +
 				"hint: filters are member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, " +
-				"query, query:NAME, run:NAME, release:SERVICE, value:NAME and *, separated by commas without blanks; a script that holds '=' and is for all events is " +
-				"written '*=SCRIPT'"},
+				"query, query:NAME, run:NAME, release:SERVICE, value:NAME and *, separated by commas without spaces; to run a script that contains '=' for all events, " +
+				"write '*=SCRIPT'"},
 		{"handler options", func(c *Config) {
 			c.HandlerTimeout, c.HandlerWait, c.HandlerConcurrency, c.HandlerStdin = -1, -1, 1000, "xml"
 		},
@@ -277,7 +277,7 @@ func TestLoadKeys(t *testing.T) {
 		{name: "object", keyring: "bad.json",
 			err: "Failed to decode keyring file: json: cannot unmarshal object into Go value of type []string"},
 		{name: "key", keyring: "gossip.key", err: "Failed to decode keyring file: invalid character 'M' looking for beginning of value\n" +
-			"hint: line 1, column 1: the file is not in JSON\n" +
+			"hint: line 1, column 1: the file is not JSON\n" +
 			"hint: this file contains a key, not a keyring: pass it with 'encrypt_key_file' (-encrypt-file)"},
 		{name: "base64", keyring: "base64.json", err: "Failed to decode key from keyring: illegal base64 data at input byte 0"},
 		{name: "size", keyring: "size.json", err: "Failed to restore keyring: key size must be 16, 24 or 32 bytes"},

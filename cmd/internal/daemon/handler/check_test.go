@@ -60,7 +60,7 @@ func TestCheckExplainsWhyScriptCannotRun(t *testing.T) {
 		"handler.sh now": "it is not in PATH; write ./handler.sh for the file in the working directory",
 		"./handler.sh":   "",
 		"true":           "",
-		"./windows.sh":   "the file has Windows line ends; save it with Unix line ends",
+		"./windows.sh":   "the file has Windows line endings; save it with Unix line endings",
 		"./old.sh":       "its interpreter /opt/no/ruby does not exist",
 		"./env.sh":       "its interpreter no-python is not in PATH",
 		"./found.sh":     "",
