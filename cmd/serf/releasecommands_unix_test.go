@@ -303,7 +303,7 @@ var storiesOfHints = []story{
 	{advice.UntagBalancer, "UntagBalancer", func(s *stage) {
 		s.serve(2, "v1", "v2")
 		s.addBalancers("lb1") // without serf render
-		s.end(s.release("v1"), 0, "^warning: .* bypassed the load balancer lb1, which could not confirm drains: no serf render")
+		s.end(s.release("v1"), 0, "^warning: .* bypassed the load balancer lb1, which could not confirm drains: serf render is not running")
 		s.followOn("lb1", s.end(s.release("v3"), 1, `^Plan: each drain must be confirmed by lb1\.$`))
 		s.end(s.release("v3"), 0)
 		s.wantServing("v3")

@@ -237,7 +237,7 @@ func TestImpossibleJoinAddressesCauseWarnings(t *testing.T) {
 		`"a"`: "quotation marks", "dns+serf.$(NAMESPACE).svc": "variable", "srv+${NAME}": "variable", "{{ seed }}": "variable",
 		"dnssrvnoa+a": "prefix is unknown", "DNS+a": "prefix is unknown", "10.0.0.0/24": "a network", "10.0.0.256": "four numbers",
 		"010.0.0.1": "four numbers", "7946": "four numbers", " a": "space", "a\u200b": "invisible", "serf..svc": "is missing",
-		"root@a": "no host name has", "a:1:2": "not an IPv6 address", "provider=aws secret_access_key=hunter2": "use exec:",
+		"root@a": "not allowed in host names", "a:1:2": "not an IPv6 address", "provider=aws secret_access_key=hunter2": "use exec:",
 		`provider=k8s label_selector="app=serf"`: "use exec:", "provider=aws secret_access_key=hunter2/a": "use exec:",
 		"provider=aws region=${REGION}": "use exec:", "a=1/b": "", "$(SEED=a)": "variable",
 		"exec:list hunter2 | head": "without a shell", "exec:list --tag='hunter2 b'": "quotes that do not enclose",

@@ -116,7 +116,7 @@ func TestMistakesWithNetworksNameTheRemedy(t *testing.T) {
 		{"0.0.0.0", "", "[fd00::]/64", "fd00::/64"},
 		{"0.0.0.0", "", "fe80::/64", "link-local"},
 		{"0.0.0.0", "", "224.0.0.0/4", "multicast"},
-		{"0.0.0.0", "", "::ffff:10.0.0.0/120", "want a form such as 10.0.0.0/24"},
+		{"0.0.0.0", "", "::ffff:10.0.0.0/120", "want a value such as 10.0.0.0/24"},
 		{"0.0.0.0", lo, absentNetwork, "listens only on 127.0.0.1"},
 	} {
 		if tt.iface == lo {

@@ -59,7 +59,7 @@ func TestResolveErrors(t *testing.T) {
 			"Invalid encryption key: illegal base64 data at input byte 0\n" +
 				"hint: this is a keyring, not a key: pass the file with 'keyring_file' (-keyring-file)"},
 		{"cipher", func(c *Config) { c.EncryptCipher = "rot13" },
-			`Invalid encryption cipher: unknown cipher "rot13": it must be aes-gcm or xchacha20-poly1305`},
+			`Invalid encryption cipher: unknown cipher "rot13": want aes-gcm or xchacha20-poly1305`},
 		{"profile", func(c *Config) { c.Profile = "moon" }, "Unknown profile: moon"},
 		{"handler", func(c *Config) { c.EventHandlers = []string{"foo=bar", "member-join,user:a=b=c", "user:,x:y=z"} },
 			"Invalid event script: Event 'foo' invoking 'bar'\nInvalid event script: Event 'x:y' invoking 'z'\n" +
