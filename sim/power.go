@@ -18,7 +18,7 @@ func (h *host) off() bool { return h.offUntil > h.world.clock.now }
 
 // Replace powers host i off for good, and adds a host that is down, with another name and address
 // and without a snapshot. The new host takes the place of i: it has its configuration and keys, and
-// the same rules and partitions apply to it. Replace returns an error if no spare hosts left.
+// the same rules and partitions apply to it. Replace returns an error if no spare hosts are left.
 func (w *World) Replace(i int) (added int, err error) {
 	if len(w.hosts) == cap(w.hosts) {
 		return 0, errors.New("sim: no spare hosts left")

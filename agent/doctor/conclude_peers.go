@@ -198,7 +198,7 @@ func (c *conclusion) absence(p *peer) finding {
 			from = fmt.Sprint("port ", p.heardFrom.Port())
 		}
 		f = finding{id: "nat", text: fmt.Sprintf("its agent is running and sends from %s, but does not respond at its advertised address", from),
-			remedy: fmt.Sprintf("run serf doctor on %s, which tests its -bind and -advertise, and the path back", p.inRemedy())}
+			remedy: fmt.Sprintf("run serf doctor on %s to check its -bind and -advertise settings and the return path", p.inRemedy())}
 		if owner != "" {
 			f.text += ", which belongs to " + quote(owner)
 		}

@@ -123,7 +123,7 @@ func TestReadingCommandsWarnOfADoubtfulView(t *testing.T) {
 	addr := serveBackend(t, withView(&cutOff{}, agent.ViewIsolated, "web2", "web3"), rpc.ServerConfig{})
 	for _, tt := range []struct{ command, text, field string }{
 		{"keys -list", "]\n", `"keys":{`},
-		{"reachability", "all live nodes known to this agent, but not: web2, web3\n", `"reachable":false`},
+		{"reachability", "all live nodes that this agent knows, but not: web2, web3\n", `"reachable":false`},
 	} {
 		out, warnings, status := runOn(addr, false, strings.Fields(tt.command)...)
 		if status != 0 || !strings.HasSuffix(out, tt.text) ||

@@ -150,7 +150,7 @@ var storiesWithoutCommit = []story{
 	}},
 	{advice.RollBackPastWanted, "RollBackPastWanted/all go down", func(s *stage) {
 		c := s.loseSiteDuringRelease(3, "v2.broken", "v3.broken")
-		s.awaitText(c, "^If you have ruled out a shared cause, roll back to the version before v2: ")
+		s.awaitText(c, "^Only if you have ruled out a shared cause, roll back to the version before v2: ")
 		s.followTo(c, "v1")
 	}},
 	{advice.RestartWanted, "RestartWanted/all go down", func(s *stage) {

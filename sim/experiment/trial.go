@@ -356,7 +356,7 @@ func (t *trial) calm(bound time.Duration) time.Duration {
 	for i := range w.Hosts() {
 		w.Slow(i, 0)
 	}
-	return t.settle(bound, "of calm")
+	return t.settle(bound, "after the faults ended")
 }
 
 // settle returns the time until the cluster met all conditions of a healthy cluster. If that takes
@@ -384,7 +384,7 @@ func (t *trial) settle(bound time.Duration, since string) time.Duration {
 		w.RunUntil(time.Duration(c.AwarenessMaxMultiplier)*c.ProbeInterval, time.Second, settled)
 	}
 	if err != nil {
-		w.Break(invariant, fmt.Errorf("not within %v %s: %w", w.Now()-begin, since, err))
+		w.Break(invariant, fmt.Errorf("did not settle within %v %s: %w", w.Now()-begin, since, err))
 	}
 	return w.Now() - begin
 }

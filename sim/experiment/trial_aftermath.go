@@ -89,7 +89,7 @@ func (t *trial) aftermath(bound time.Duration) {
 		end = max(end, f.At+f.For+time.Duration(len(f.Hosts))*f.Delay)
 	}
 	w.Run(end + aftermathWatch)
-	t.settle(bound, "of the aftermath")
+	t.settle(bound, "after the final changes")
 	t.burst(bound)
 }
 

@@ -130,7 +130,7 @@ func (c Command) PrintConfig() int {
 
 // permissionHint names the user of this process, because services often run as a user of their own.
 func permissionHint() string {
-	return fmt.Sprintf("this process is running as user %s; grant that user access", userName())
+	return fmt.Sprintf("this process is running as user %s, which does not have the required permission", userName())
 }
 
 // printCheckedUser prints whose permissions were checked if this is root, since an agent that runs

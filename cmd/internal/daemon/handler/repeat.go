@@ -66,7 +66,7 @@ func (h *Handlers) planRepeat(j *job, failed bool) {
 	}
 	e.Members = slices.Clone(e.Members) // other handlers share the slice
 	q.postponed = append(q.postponed, e)
-	h.log.Printf(journal.Info, component, "Script '%s' failed while the view was doubtful; it will run again once the view recovers", q.handler.Script)
+	h.log.Printf(journal.Info, component, "Script '%s' failed while the view was doubtful; it will run again once the view recovers, if the event still applies", q.handler.Script)
 	if h.doubtTimer == nil {
 		h.doubtTimer = time.AfterFunc(doubtInterval, h.repeatAfterDoubt)
 	}

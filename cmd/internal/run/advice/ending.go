@@ -232,7 +232,7 @@ func (r Release) wayBack() Line {
 		text := "To roll back to the version before " + wanted
 		if r.hasSiteGoneDown() {
 			// The wanted version served until the database went away, and may be good.
-			text = "If you have ruled out a shared cause, roll back to the version before " + wanted
+			text = "Only if you have ruled out a shared cause, roll back to the version before " + wanted
 		}
 		return r.afterEmergency().offer(text, RollBackPastWanted, fallback)
 	case len(s.Installed) > 0 && r.Version != wanted && !r.hasWantedDied():
@@ -288,7 +288,7 @@ func (r Release) offer(text string, purpose Purpose, version string, canaries ..
 	case len(names) == 0:
 		return linef("%s: %s", text, r.release(purpose, version, canaries...))
 	case r.hasSiteGoneDown():
-		return linef("%s failed to install on %s. If you have ruled out a shared cause, release a version that works.", version, listNames(names))
+		return linef("%s failed to install on %s. Release another version only if you have ruled out a shared cause.", version, listNames(names))
 	default:
 		return linef("%s failed to install on %s. To go back, release a version that works.", version, listNames(names))
 	}

@@ -351,9 +351,9 @@ func TestSiteThatGoesDownIsNotBlamedOnTheWantedVersion(t *testing.T) {
 		history []releasecmd.WantedVersion
 		last    string
 	}{
-		"three servers":      {3, historyOf("v2", "v1"), "If you have ruled out a shared cause, roll back to the version before v2: serf release -service=http v1"},
+		"three servers":      {3, historyOf("v2", "v1"), "Only if you have ruled out a shared cause, roll back to the version before v2: serf release -service=http v1"},
 		"no earlier version": {3, historyOf("v2"), "The wanted version is still v2."},
-		"two servers":        {2, historyOf("v2", "v1"), "v2 failed to install on b. If you have ruled out a shared cause, release a version that works."},
+		"two servers":        {2, historyOf("v2", "v1"), "v2 failed to install on b. Release another version only if you have ruled out a shared cause."},
 	} {
 		r := Release{Service: "http", Version: "v3", WasUp: map[string]bool{"a": true, "b": true, "c": true}}
 		r.Summary = releasecmd.Summary{ExitStatus: 2, Installed: []string{"a", "b"}}

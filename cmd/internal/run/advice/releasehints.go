@@ -36,7 +36,7 @@ func (r Release) missedRollback() Line {
 	if len(names) == 0 {
 		return Line{}
 	}
-	return linef("restart the agent on %s or stop the application there; it missed this rollback and may still be getting requests", listNames(names))
+	return linef("restart the agent on %s or stop the application there; it may have missed this rollback and may still be getting requests", listNames(names))
 }
 
 // isLostInInstall reports whether the outcome is unknown for no other known reason than silence.

@@ -62,7 +62,7 @@ func TestOnlyADrainThatRefusesAReleaseGetsAHint(t *testing.T) {
 }
 
 func TestRollbackNamesTheSilentServersThatMissIt(t *testing.T) {
-	const hint = "restart the agent on web3 or stop the application there; it missed this rollback and may still be getting requests"
+	const hint = "restart the agent on web3 or stop the application there; it may have missed this rollback and may still be getting requests"
 	rollback := releasecmd.Summary{ExitStatus: release.ExitIncomplete, Committed: true, IsRollback: true}
 	endedBy := func(cause wire.Cause) releasecmd.Summary {
 		return releasecmd.Summary{ExitStatus: release.ExitNotCommitted, Committed: true, IsRollback: true, Cause: cause}

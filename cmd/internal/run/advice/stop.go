@@ -125,5 +125,5 @@ func (r Release) spreads() (all []Line) {
 	// The release may be days old, and only a new host may lack it. It may also have replaced a bad
 	// version without being a rollback.
 	change := cmp.Or(Mark(r.Overview.History, 1), "replaced by "+wanted)
-	return append(all, r.offer(earlier+" was "+change+". If that was a mistake, return to it"+usualFlags, ReplaceWanted, earlier))
+	return append(all, r.offer(earlier+" was "+change+". Return to it only if that was a mistake"+usualFlags, ReplaceWanted, earlier))
 }

@@ -63,16 +63,16 @@ func TestEndingOfAStopNamesWhatStays(t *testing.T) {
 		}, []string{stays, "The wanted version v2 has been down. To go back, release a version that works."}},
 		"catch-up after a rollback": {summary{CatchingUp: []string{"b"}}, server{}, func(r *Release) { r.Overview.History = historyOf("v2", "bad", "v2") }, []string{
 			"v2 is the wanted version and is still rolling out to b. Only another release can stop it.",
-			"bad was rolled back. If that was a mistake, return to it" + command + "bad",
+			"bad was rolled back. Return to it only if that was a mistake" + command + "bad",
 		}},
 		"first release": {summary{Keeping: keeping}, hasV3, func(r *Release) { r.Overview.History = nil }, []string{
 			stays, "No version is committed, so release the version that the servers should run.",
 		}},
 		"catch-up": {summary{CatchingUp: []string{"b"}}, server{Version: "unfinished", State: "down"}, nil, []string{
-			"v2 is the wanted version and is still rolling out to b. Only another release can stop it.", "v1 was replaced by v2. If that was a mistake, return to it" + command + "v1",
+			"v2 is the wanted version and is still rolling out to b. Only another release can stop it.", "v1 was replaced by v2. Return to it only if that was a mistake" + command + "v1",
 		}},
 		"too late": {summary{Installed: []string{"a", "b"}}, server{}, nil, []string{
-			"v2 is the wanted version and will stay until the next release.", "v1 was replaced by v2. If that was a mistake, return to it" + command + "v1",
+			"v2 is the wanted version and will stay until the next release.", "v1 was replaced by v2. Return to it only if that was a mistake" + command + "v1",
 		}},
 		"one server of a release": {summary{Keeping: keeping}, hasV3, withNode(releasecmd.RunningRelease{Version: "v3"}), []string{
 			"With -node, the release of v3 continues unless an install fails. To stop it: serf release -stop -service=http",

@@ -217,7 +217,7 @@ func (c *Command) judgeCommit(m Member, reservesCount bool) (verdict Result, lac
 	switch {
 	case m.isReserve() && reservesCount && !t.mayHave:
 		// See reservesOutnumber. A server that left after its install has the right version.
-		const detail = DetailLeft + " undrained, like most servers, so it may still get requests"
+		const detail = DetailLeft + " without being drained, as most servers have, so it may still get requests"
 		return Result{Outcome: Unreachable, Detail: detail, Cause: FullCause{MemberLeft: true}}, true
 	case status == nil && m.Presence != Alive:
 		// A failed member may only be cut off, and load balancers keep it while it works.

@@ -190,7 +190,7 @@ func TestCommandStartsNothingInDoubt(t *testing.T) {
 }
 
 func TestCommitAccountsForEveryServer(t *testing.T) {
-	reserve := is(Unreachable, "member has left undrained, like most servers, so it may still get requests")
+	reserve := is(Unreachable, "member has left without being drained, as most servers have, so it may still get requests")
 	restartCI := func(y *story) {
 		y.run(noticeTime)
 		y.ci.forget()

@@ -147,7 +147,7 @@ func hardeningFigures(r *report.Report, cells []*hardeningCell, rule int, h *har
 		t.Rows = append(t.Rows, []string{fmt.Sprintf("%d of %d conditions", missing, len(cells)), "", "", "", "", report.NotMeasured})
 	}
 	if same > 0 {
-		t.Rows = append(t.Rows, []string{remainingRows(len(t.Rows) > 0), fmt.Sprintf("%d times, identical in all runs", same), "", "", "1", "not slower"})
+		t.Rows = append(t.Rows, []string{remainingRows(len(t.Rows) > 0), fmt.Sprintf("%d timings, identical in all runs", same), "", "", "1", "not slower"})
 	}
 	if runs > 0 {
 		t.Title += fmt.Sprintf(": %d of %d runs are identical without this rule", equal, runs)

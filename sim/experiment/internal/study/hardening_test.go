@@ -70,7 +70,7 @@ func TestConditionsWithoutRunsAreNotMeasured(t *testing.T) {
 	cells := []*hardeningCell{{Rules: []hardeningPairs{p}, Runs: 1, Done: true}, {}}
 	var r report.Report
 	hardeningFigures(&r, cells, 0, &hardenings[0], rand.New(rand.NewPCG(1, 1)))
-	want := [][]string{{"1 of 2 conditions", "", "", "", "", "not measured"}, {"all others", "3 times, identical in all runs", "", "", "1", "not slower"}}
+	want := [][]string{{"1 of 2 conditions", "", "", "", "", "not measured"}, {"all others", "3 timings, identical in all runs", "", "", "1", "not slower"}}
 	if got := r.Tables[0].Rows; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
