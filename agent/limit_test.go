@@ -148,6 +148,8 @@ func TestFloodOfEventsDoesNotFillTheLog(t *testing.T) {
 		testutil.Want(t, "lines in a minute", countLines(log, ": flood"), eventLinesMax+5)
 		testutil.Want(t, "lines with a count", countLines(log, ": flood (1999 similar lines suppressed)"), 4)
 
+		testutil.Want(t, "notices of the flood", countLines(log, "Not logging every"), 6)
+
 		send(flood, "flood", 1000, 0)
 		send(flood, "deploy", 1, 0)
 		testutil.Want(t, "lines of a rare event during the flood", countLines(log, ": deploy"), 1)

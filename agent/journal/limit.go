@@ -23,6 +23,7 @@ type limit struct {
 	swept    time.Time          // last removal of subjects whose interval has ended
 	rest     window             // of all further subjects
 	all      window             // of all subjects together; see PrintfLimitedAbove
+	noted    time.Time          // of the last line which says that lines are suppressed
 }
 
 // window is the latest interval with lines about one subject.
@@ -54,7 +55,8 @@ func (j *Journal) PrintfLimitedN(n int, key string, level Level, component, form
 }
 
 // PrintfLimitedAbove adds each line that PrintfLimitedN would add, and each that PrintfLimitedFor
-// would. A flood of lines about one subject therefore does not hide those about another.
+// would. A flood of lines about one subject therefore does not hide those about another. While
+// it suppresses lines, it says so in each interval, and names the key.
 func (j *Journal) PrintfLimitedAbove(n int, subject, key string, level Level, component, format string, args ...any) {
 	j.limited(n, 1, key, subject, level, component, format, args...)
 }
@@ -67,14 +69,19 @@ func (j *Journal) limited(nAll, n int, key, subject string, level Level, compone
 	now := j.now()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	l := j.limit(key)
+	l, line := j.limit(key), Line{At: now, Level: level, Component: component}
 	w := l.window(now, subject)
 	fitsKey, fitsSubject := l.all.admit(now, nAll), w.admit(now, n)
 	if !fitsKey && !fitsSubject {
 		w.suppressed++
+		// Above limitSubjectsMax, a subject may get no line at all, and its count may never appear.
+		if nAll > 0 && now.Sub(l.noted) >= limitInterval {
+			l.noted = now
+			j.add(line, "", "Not logging every %s, because there were more than %d in %v", key, nAll, limitInterval)
+		}
 		return
 	}
-	j.add(Line{At: now, Level: level, Component: component}, suppressed(w.suppressed), format, args...)
+	j.add(line, suppressed(w.suppressed), format, args...)
 	w.suppressed = 0
 }
 

@@ -14,9 +14,9 @@ func TestErrorsListValidSettings(t *testing.T) {
 		"probe_interval":                     `probe_interval: "" is not a duration, such as 10m or 500ms`,
 		"suspicion_mult=many":                `suspicion_mult: "many" is not a whole number`,
 		"verify_departures=maybe":            `"maybe" is not true or false`,
-		"suspicion_mult=0":                   "suspicion multiplier 0 is not within 1 to 64",
+		"suspicion_mult=0":                   "suspicion multiplier 0 is not between 1 and 64",
 		"probe_timeout=3s":                   "probe timeout 3s exceeds the probe interval 1s",
-		"gossip_nodes=99,retransmit_mult=-1": "99 gossip nodes are not within 0 to 16; retransmit multiplier -1 is negative",
+		"gossip_nodes=99,retransmit_mult=-1": "gossip node count 99 is not between 0 and 16; retransmit multiplier -1 is negative",
 	} {
 		p := Params{Nodes: 10, Profile: "lan"}
 		err := setSettings(&p, text)
