@@ -49,7 +49,7 @@ func TestSuccessWithJSONLeavesStandardErrorEmpty(t *testing.T) {
 func TestWarningsOfSuccessesAreInTheJSON(t *testing.T) {
 	run := commandRunner(t)
 	for line, want := range map[string]string{
-		"tags -format=json -set drain_none=x": "drain_none drains nothing",
+		"tags -format=json -set drain_none=x": "drain_none has no effect",
 		"force-leave -format=json -prune n1":  `"status_before": "alive"`,
 	} {
 		var out, errs bytes.Buffer

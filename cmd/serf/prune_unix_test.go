@@ -95,7 +95,7 @@ func TestPruneFailsWithTheCause(t *testing.T) {
 	}{
 		{fakeBackend{}, "echo n1", "Nothing was pruned: the agent is HashiCorp Serf;"},
 		{rated(agent.ViewIsolated), "echo n1", "Nothing was pruned: isolated: "},
-		{rated(agent.ViewJoined), "echo n1; exit 2", "list-hosts has failed: exit status 2\n"},
+		{rated(agent.ViewJoined), "echo n1; exit 2", "list-hosts failed: exit status 2\n"},
 		{rated(agent.ViewJoined), "echo n1", "db\nweb\nError pruning stuck: timed out broadcasting node removal\n"},
 	} {
 		out, _, status := runOn(serveBackend(t, tt.backend, rpc.ServerConfig{}), false, "prune", writeLister(t, tt.script))
