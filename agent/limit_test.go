@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -138,31 +139,33 @@ func TestFloodOfEventsDoesNotFillTheLog(t *testing.T) {
 		now := time.Unix(1e9, 0)
 		log := journal.New(journal.Options{Now: func() time.Time { return now }})
 		a := &Agent{log: log}
-		send := func(kind eventbus.EventType, name string, n int, interval time.Duration) {
+		// send returns the number of events with a line at the level INFO. The others have one at DEBUG.
+		send := func(kind eventbus.EventType, name string, n int, interval time.Duration) (logged int) {
 			for range n {
 				a.logEvent(eventbus.Event{Type: kind, Name: name})
+				tail := log.Tail()
+				if last := tail[len(tail)-1]; !strings.Contains(last.Text, "Received event") {
+					t.Fatalf("the line of an event is %q", last.Text)
+				} else if last.Level == journal.Info {
+					logged++
+				}
 				now = now.Add(interval)
 			}
+			return logged
 		}
-		send(flood, "flood", 200*60, 5*time.Millisecond)
-		testutil.Want(t, "lines in a minute", countLines(log, ": flood"), eventLinesMax+5)
-		testutil.Want(t, "lines with a count", countLines(log, ": flood (1999 similar lines suppressed)"), 4)
-
-		testutil.Want(t, "notices of the flood", countLines(log, "Not logging every"), 6)
+		testutil.Want(t, "lines at the start of a flood", send(flood, "flood", 400, 0), eventLinesMax)
+		testutil.Want(t, "notices of the flood", countLines(log, "Not logging every"), 1)
+		testutil.Want(t, "lines in a minute", send(flood, "flood", 50*60, 20*time.Millisecond), 5)
+		testutil.Want(t, "lines with a count", countLines(log, ": flood (499 similar lines suppressed)"), 1)
 
 		send(flood, "flood", 1000, 0)
-		send(flood, "deploy", 1, 0)
-		testutil.Want(t, "lines of a rare event during the flood", countLines(log, ": deploy"), 1)
-
+		testutil.Want(t, "lines of a rare event during the flood", send(flood, "deploy", 1, 0), 1)
 		other := map[eventbus.EventType]eventbus.EventType{eventbus.User: eventbus.Query, eventbus.Query: eventbus.User}[flood]
-		send(other, "other", 10, 0)
-		testutil.Want(t, "lines of the other type", countLines(log, ": other"), 10)
-		send(eventbus.MemberFailed, "", eventLinesMax+1, 0)
-		testutil.Want(t, "lines about members", countLines(log, "member-failed"), eventLinesMax+1)
+		testutil.Want(t, "lines of the other type", send(other, "other", 10, 0), 10)
+		testutil.Want(t, "lines about members", send(eventbus.MemberFailed, "", eventLinesMax+1, 0), eventLinesMax+1)
 
 		now = now.Add(20 * time.Second)
-		send(flood, "calm", 20*20, 50*time.Millisecond)
-		testutil.Want(t, "lines at an ordinary rate", countLines(log, ": calm"), 20*20)
+		testutil.Want(t, "lines at an ordinary rate", send(flood, "calm", 20*20, 50*time.Millisecond), 20*20)
 	}
 }
 

@@ -55,8 +55,8 @@ func (j *Journal) PrintfLimitedN(n int, key string, level Level, component, form
 }
 
 // PrintfLimitedAbove adds each line that PrintfLimitedN would add, and each that PrintfLimitedFor
-// would. A flood of lines about one subject therefore does not hide those about another. While
-// it suppresses lines, it says so in each interval, and names the key.
+// would. A flood of lines about one subject therefore does not hide those about another. It adds
+// the other lines at the level Debug, and says so in each interval, naming the key.
 func (j *Journal) PrintfLimitedAbove(n int, subject, key string, level Level, component, format string, args ...any) {
 	j.limited(n, 1, key, subject, level, component, format, args...)
 }
@@ -74,11 +74,16 @@ func (j *Journal) limited(nAll, n int, key, subject string, level Level, compone
 	fitsKey, fitsSubject := l.all.admit(now, nAll), w.admit(now, n)
 	if !fitsKey && !fitsSubject {
 		w.suppressed++
+		if nAll == 0 {
+			return
+		}
 		// Above limitSubjectsMax, a subject may get no line at all, and its count may never appear.
-		if nAll > 0 && now.Sub(l.noted) >= limitInterval {
+		if now.Sub(l.noted) >= limitInterval {
 			l.noted = now
 			j.add(line, "", "Not logging every %s, because there were more than %d in %v", key, nAll, limitInterval)
 		}
+		line.Level = min(level, Debug)
+		j.add(line, "", format, args...)
 		return
 	}
 	j.add(line, suppressed(w.suppressed), format, args...)
