@@ -98,9 +98,9 @@ func (c *client) relayRun() error {
 	format := &codec.MsgpackHandle{WriteExt: true}
 	codec.NewEncoderBytes(&request, format).MustEncode(map[string]any{"Version": 4, "Step": "status", "Member": "real", "Service": "api"})
 	reply, err := c.rpc.RelayRun(c.t.Context(), "real", request)
-	var fields struct{ Status map[string]any }
-	if err == nil && (codec.NewDecoderBytes(reply, format).Decode(&fields) != nil || fields.Status == nil) {
-		return fmt.Errorf("the reply %q has no status", reply)
+	var fields struct{ Reply []byte }
+	if err == nil && (codec.NewDecoderBytes(reply, format).Decode(&fields) != nil || len(fields.Reply) == 0) {
+		return fmt.Errorf("got %q, want a reply from the member", reply)
 	}
 	return err
 }

@@ -49,7 +49,7 @@ func tryPartsOfReadme(t *testing.T, clone, module string, shell func(script stri
 				ip link set eth0 up; ip link set eth1 up
 				go run bin/member.go | grep -x "1 member"`
 		case "Simulator":
-			script += command + ` | grep "^until the last member that it reaches has it .*s$"`
+			script += command + ` | grep "^until the last recipient has it .*s$"`
 		case "Conformance tests":
 			// One section shows that the command works. The suite conform runs all of them.
 			script += "SECTION=pings " + command
