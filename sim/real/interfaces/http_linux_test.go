@@ -49,6 +49,10 @@ func (c *client) request(name string) error {
 		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
+	// The client would otherwise drain an endless response for a while, in order to reuse the
+	// connection. A quick series of requests would then reach the agent's limit on streams.
+	isEndless := path == "/v1/stream" || path == "/v1/log"
+	request.Close = isEndless
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
@@ -58,7 +62,7 @@ func (c *client) request(name string) error {
 	case response.StatusCode >= http.StatusMultipleChoices:
 		text, _ := io.ReadAll(response.Body)
 		return fmt.Errorf("%s: %s", response.Status, text)
-	case path == "/v1/stream" || path == "/v1/log":
+	case isEndless:
 		return errorOf(response.Body.Read(make([]byte, 1)))
 	}
 	return errorOf(io.Copy(io.Discard, response.Body))
