@@ -25,7 +25,18 @@ const (
 
 // checkServices reports what the tags of the members, and their changes, show about services.
 func (r *run) checkServices() {
-	alive := slices.DeleteFunc(r.Agent.Members(), func(m *agent.Member) bool { return m.Status != agent.StatusAlive })
+	members := r.Agent.View().Members
+	r.checkServicesOf(members, affectedOf(members))
+}
+
+// affectedOf returns the members with a service that is out, or whose install is unfinished.
+func affectedOf(members []*agent.Member) []*agent.Member {
+	return slices.DeleteFunc(slices.Clone(members), verdict.IsPlain)
+}
+
+func (r *run) checkServicesOf(members, affected []*agent.Member) {
+	isAbsent := func(m *agent.Member) bool { return m.Status != agent.StatusAlive }
+	alive, affected := slices.DeleteFunc(slices.Clone(members), isAbsent), slices.DeleteFunc(slices.Clone(affected), isAbsent)
 	for _, m := range alive {
 		if m.Name == r.options.Member {
 			r.checkNamedServices(m)
@@ -34,7 +45,6 @@ func (r *run) checkServices() {
 			r.checkOutages(m)
 		}
 	}
-	affected := slices.DeleteFunc(slices.Clone(alive), verdict.IsPlain)
 	r.checkRunDrains(affected)
 	r.checkInstalls(affected)
 	r.checkMaintenance(alive, affected)

@@ -20,6 +20,9 @@ type verdictCache struct {
 	view    agent.RatedView
 	expires time.Time // zero: only with the view
 	verdict verdict.Verdict
+	// These depend only on view, and need the tags of all members, so they outlast expires.
+	ofView   verdict.Verdict
+	affected []*agent.Member
 }
 
 // Verdict reports whether all is well with the members, services and releases. It is not ok if a
@@ -60,6 +63,9 @@ func (d *Doctor) membersVerdict() verdict.Verdict {
 	if isSameView && (c.expires.IsZero() || now.Before(c.expires)) {
 		return c.verdict
 	}
+	if !isSameView {
+		c.view, c.ofView, c.affected = view, verdict.Of(view), affectedOf(view.Members)
+	}
 	var checks []Check
 	r := &run{Config: d.cfg, started: now, access: d.cfg.Agent.ForDoctor(), collected: &checks}
 	if view.Quality == agent.ViewJoined {
@@ -68,15 +74,14 @@ func (d *Doctor) membersVerdict() verdict.Verdict {
 				Text: quote(name) + " has not been reached since this agent started"})
 		}
 	}
-	r.checkServices()
+	r.checkServicesOf(view.Members, c.affected)
 	r.checkBalancers()
 	checks = append(checks, r.returnedMembers(view.Members)...)
-	affected := slices.DeleteFunc(slices.Clone(view.Members), verdict.IsPlain)
 	if d.cfg.MemberFindings != nil {
-		checks = append(checks, d.cfg.MemberFindings(affected)...)
+		checks = append(checks, d.cfg.MemberFindings(c.affected)...)
 	}
-	c.view, c.expires, c.verdict = view, time.Time{}, verdict.Of(view).With(d.concerns(checks))
-	if len(checks) > 0 || len(affected) > 0 {
+	c.expires, c.verdict = time.Time{}, c.ofView.With(d.concerns(checks))
+	if len(checks) > 0 || len(c.affected) > 0 {
 		c.expires = now.Add(verdictAgeMax)
 	}
 	return c.verdict
