@@ -5,7 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
+	"path/filepath"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -112,5 +116,56 @@ func TestSeedsPassOnlyAddressesWithoutAMember(t *testing.T) {
 		if want := fmt.Sprint([]membership.JoinTarget{{Addr: host(9)}}, []membership.JoinTarget{{Addr: host(2)}}); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	})
+}
+
+func TestFailureOfALongListSaysThatItWasSampled(t *testing.T) {
+	fail := func(_ context.Context, to []membership.JoinTarget) Result {
+		return Result{Failures: []membership.JoinFailure{{Target: to[0], Err: io.ErrUnexpectedEOF}}}
+	}
+	list := func(format string, first, last int) string {
+		var lines strings.Builder
+		for i := first; i <= last; i++ {
+			fmt.Fprintf(&lines, format+"\n", i)
+		}
+		return lines.String()
+	}
+	for name, tt := range map[string]struct {
+		list string
+		want int // addresses that the error names; 0 if all were tried
+	}{
+		"all are tried":            {list("127.0.0.%d", 2, hostAddrsMax+1), 0},
+		"all but this agent":       {list("127.0.0.%d", 1, hostAddrsMax+1), 0},
+		"one too many":             {list("127.0.0.%d", 2, hostAddrsMax+2), hostAddrsMax + 1},
+		"one too many, with self":  {list("127.0.0.%d", 1, hostAddrsMax+2), hostAddrsMax + 2},
+		"thousands":                {list("127.0.0.2:%d", 1, 5000), 5000},
+		"names that do not exist":  {list("gone%d", 1, 100), 100},
+		"names with ten addresses": {list("all:%d", 1, 4), 40},
+	} {
+		seeds := []string{"file:" + filepath.Join(t.TempDir(), "list")}
+		testutil.WriteFile(t, strings.TrimPrefix(seeds[0], "file:"), tt.list)
+		_, failures, _ := newJoiner(10, seeds...).Join(t.Context(), seeds, "", fail)
+		got := 0
+		_, hint, _ := strings.Cut(fmt.Sprint(failures), "only a random sample of the list's ")
+		_, _ = fmt.Sscan(hint, &got) // it stays 0 without a hint
+		if len(failures) != 1 || got != tt.want {
+			t.Errorf("%s: got %v, want a sample of %d addresses", name, failures, tt.want)
+		}
+	}
+}
+
+// The error of a long list promises this.
+func TestEachAttemptDrawsANewSample(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const hosts = 100
+		var contacted sync.Map
+		j := newJoiner(hosts)
+		for range 200 { // the chance to miss a host is below 1e-30
+			_, _, _ = j.Join(t.Context(), []string{"dns+all"}, "", func(_ context.Context, to []membership.JoinTarget) Result {
+				contacted.Store(to[0].Addr, true)
+				return Result{Failures: []membership.JoinFailure{{Target: to[0], Err: io.ErrUnexpectedEOF}}}
+			})
+		}
+		testutil.Want(t, "contacted hosts", len(maps.Collect(contacted.Range)), hosts-1)
 	})
 }
