@@ -141,16 +141,21 @@ func (c *conclusion) unusableSeed(s seed, p *peer) Check {
 	if name != p.addr.String() {
 		name += fmt.Sprintf(" (%v)", p.addr)
 	}
+	hasPort := strings.HasSuffix(s.text, fmt.Sprint(":", p.addr.Port())) || strings.HasPrefix(s.text, "file:") || strings.Contains(s.text, "srv+")
 	switch port := p.addr.Port(); {
 	case p.stream.mismatch():
 		f = c.mismatch(p)
 	case p.stream.best() == diag.Refused && s.isLoopbackName():
 		return s.isThisHost()
-	case port != agent.DefaultPort && port == c.local.bind.Port() && !strings.HasSuffix(s.text, fmt.Sprint(":", port)):
+	case port != agent.DefaultPort && port == c.local.bind.Port() && !hasPort:
 		f.remedy = fmt.Sprintf("a join address without a port uses this agent's port, %d: if the other agent uses the default port, add :%d; %s",
 			port, agent.DefaultPort, f.remedy)
 	case port != agent.DefaultPort:
 		f.remedy = fmt.Sprintf("check that %d is that agent's gossip port, which is usually %d; %s", port, agent.DefaultPort, f.remedy)
+	}
+	if s.others > seedAddrsMax {
+		f.text += fmt.Sprintf("; %d of the list's %d addresses were tested", len(s.peers), s.others)
+		f.remedy = "list only running hosts: a join tries only a random sample, and -retry-join draws a new one each time; " + f.remedy
 	}
 	if f.id != "key" {
 		f.id = "seeds"

@@ -284,6 +284,15 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 			e.local.bind = netip.MustParseAddrPort("0.0.0.0:7947")
 			e.seeds[0].text, e.seeds[0].peers[0].addr = "10.0.0.9", netip.MustParseAddrPort("10.0.0.9:7947")
 		}, `^warn seeds: 10.0.0.9 \(10.0.0.9:7947\): .* => a join address without a port uses this agent's port, 7947`},
+		{"list with this agent's port", func(e *evidence, p *peer) {
+			withSeed(diag.Refused, nil)(e, p)
+			e.local.bind = netip.MustParseAddrPort("0.0.0.0:7947")
+			e.seeds[0].text, e.seeds[0].peers[0].addr = "file:list", netip.MustParseAddrPort("10.0.0.9:7947")
+		}, `^warn seeds: file:list .* => check that 7947 is that agent's gossip port`},
+		{"long list", func(e *evidence, p *peer) { withSeed(diag.Refused, nil)(e, p); e.seeds[0].others = 5000 },
+			`^warn seeds: .*; 1 of the list's 5000 addresses were tested => list only running hosts: .*random sample.*-retry-join`},
+		{"list that a join tries whole", func(e *evidence, p *peer) { withSeed(diag.Refused, nil)(e, p); e.seeds[0].others = seedAddrsMax },
+			`^warn seeds: .* in its place => run serf doctor`},
 		{"no IPv6 here", gone(diag.NoRoute, func(_ *evidence, p *peer) { p.addr = netip.MustParseAddrPort("[fd00::2]:7946") }),
 			"^fail address: n2 .*is IPv6 but this agent's is IPv4, and this agent cannot send"},
 		{"no IPv4 there", func(e *evidence, p *peer) {

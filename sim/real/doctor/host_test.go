@@ -355,6 +355,19 @@ func TestJoinAddresses(t *testing.T) {
 			w.must(os.WriteFile(list, []byte(seed.Bind+"\n"), 0o600))
 			w.cured(a, "-quick")
 		},
+		"long-list": func(w *world) {
+			seed, gone := w.start(1)[0], ""
+			for i := range 100 {
+				gone += fmt.Sprintf("%s:%d\n", seed.Host.Addr, 8000+i)
+			}
+			list := w.file(gone)
+			a := w.Add(process.Ours, "-retry-join=file:"+list, "-retry-interval=1s")
+			a.MustStart(w)
+			w.diagnoseQuickly(a, "^fail seeds: .*29 of the list's 100 addresses were tested => list only running hosts")
+			w.follow("list only running hosts")
+			w.must(os.WriteFile(list, []byte(seed.Bind+"\n"), 0))
+			w.cured(a, "-quick")
+		},
 		// The same symptom as in split-list, but the clusters must stay apart.
 		"other-cluster": func(w *world) {
 			seed, apart := w.start(1)[0], w.network.NewHost().NewAgent(process.Ours, "apart")
