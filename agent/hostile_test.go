@@ -5,6 +5,7 @@ import (
 	"compress/lzw"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -53,6 +54,55 @@ func TestJoinErrorNamesUnreachableAddress(t *testing.T) {
 		}
 		w.wantLine(b, "[WARN] agent: failed to join 10.0.0.9:1: dial tcp")
 		w.checkWorks(a, 3)
+	})
+}
+
+// deadAddrs returns n addresses that refuse connections.
+func deadAddrs(n int) (addrs []string) {
+	for port := range n {
+		addrs = append(addrs, fmt.Sprintf("10.0.0.9:%d", port+1))
+	}
+	return addrs
+}
+
+func TestJoinLogsALimitedNumberOfAddresses(t *testing.T) {
+	for _, dead := range []int{loggedAddrsMax - 1, loggedAddrsMax, 500} {
+		withWorld(t, func(t *testing.T, w *world) {
+			w.start(1)
+			succeeds, fails := w.start(2), w.start(3)
+			n, failures, err := succeeds.JoinEach(t.Context(), append(deadAddrs(dead), addr(1).String()), false)
+			if n != 1 || len(failures) != dead || err != nil {
+				t.Fatalf("got %d, %d failures, %v", n, len(failures), err)
+			}
+			_, err = fails.JoinRetry(t.Context(), deadAddrs(dead), time.Second, RetryAttempts(2))
+			testutil.Want(t, "failures in the error", strings.Count(fmt.Sprint(err), "failed to join"), dead)
+
+			// Two attempts log "error joining", and the first one also logs "Join failed".
+			for a, times := range map[*Agent]int{succeeds: 1, fails: 3} {
+				log := strings.Join(lines(a.log), "\n")
+				testutil.Want(t, "logged failures", strings.Count(log, "failed to join"), times*min(dead, loggedAddrsMax))
+				if dead <= loggedAddrsMax {
+					testutil.Want(t, "counts", strings.Count(log, "suppressed"), 0)
+				} else {
+					testutil.Want(t, "counts", strings.Count(log, "further join failures suppressed: 468"), times)
+				}
+			}
+			w.wantLine(fails, fmt.Sprintf("Join failed: %d errors occurred: ", dead))
+			w.wantLine(succeeds, map[int]string{
+				loggedAddrsMax - 1: " 10.0.0.9:31 10.0.0.1:7946] replay: false",
+				loggedAddrsMax:     " 10.0.0.9:32 and 1 more] replay: false",
+				500:                " 10.0.0.9:32 and 469 more] replay: false",
+			}[dead])
+		})
+	}
+}
+
+func TestDeadAddressesDoNotHideARejectionInTheLog(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		w.start(1, func(c *Config) { c.Keyring = testKeyring(t, 'a') })
+		a := w.start(2)
+		_, _ = a.Join(t.Context(), append(deadAddrs(100), addr(1).String()), false)
+		w.wantLine(a, "failed to join 10.0.0.1:7946: ")
 	})
 }
 

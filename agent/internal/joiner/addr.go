@@ -270,15 +270,6 @@ func mistakeHint(text string) string {
 	return ""
 }
 
-// Redact returns addrs for the log, without the secrets of clouds.
-func Redact(addrs []string) []string {
-	redacted := make([]string, len(addrs))
-	for i, addr := range addrs {
-		redacted[i] = addrlist.Redact(addr)
-	}
-	return redacted
-}
-
 // Validate returns an error if text does not have the form of a join address. It does not
 // look up host names.
 func Validate(text string) error {
