@@ -2,9 +2,11 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -90,23 +92,82 @@ func TestOtherOutputsGetNoPriorities(t *testing.T) {
 	}
 }
 
+// openTerminal returns both sides of a new terminal.
+func openTerminal(t *testing.T) (screen, stdout *os.File) {
+	t.Helper()
+	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	testutil.NeedFeature(t, "terminals", err)
+	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
+	testutil.Require(t, err)
+	testutil.Require(t, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
+	stdout, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	testutil.Require(t, err)
+	return screen, stdout
+}
+
+// firstLineWith runs a command that writes to stdout, and returns the first line on screen that
+// contains text. It then stops the command, and closes both files.
+func firstLineWith(t *testing.T, text string, screen, stdout *os.File, args []string) (found string) {
+	ctx, cancel := context.WithCancel(testutil.HangContext(t))
+	defer cancel()
+	defer screen.Close()
+	defer stdout.Close()
+	const end = "\x00" // under gVisor, a read does not end when the other side is closed
+	go func() {
+		p := &program{stdin: strings.NewReader(""), stdout: stdout, stderr: io.Discard, signals: make(chan os.Signal),
+			shortWaits: testTimeout, getenv: func(string) string { return "" }}
+		p.run(ctx, args)
+		fmt.Fprintln(stdout, end)
+	}()
+	for lines := bufio.NewScanner(screen); lines.Scan() && lines.Text() != end; {
+		if found == "" && strings.Contains(lines.Text(), text) {
+			found = lines.Text()
+			cancel()
+		}
+	}
+	return found
+}
+
+func TestJSONIsEscapedOnlyOnATerminal(t *testing.T) {
+	t.Parallel()
+	const raw, escaped = "mark\u009b\x7f\u202e\U000e0041ö", `mark\u009b\u007f\u202e\udb40\udc41ö`
+	n1 := startAgent(program{}, "n1", "-tag=a="+raw, "-event-handler=query:say=printf '"+raw+"'")
+	defer n1.stop()
+	addr := "-rpc-addr=" + n1.awaitOutput(t, banner)[2]
+	for _, args := range [][]string{
+		{"members", addr, "-format=json"},
+		{"info", addr, "-format=json"},
+		{"query", addr, "-format=json", "say"},
+		{"run", addr, "-format=json", "-all", "say"},
+		{"event", addr, "-format=json", "-payload-file=" + filepath.Join(t.TempDir(), raw), "fails"},
+		{"agent", "-print-config", "-tag=a=" + raw},
+		{"agent", "-log-format=json", "-node=" + raw, "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"},
+	} {
+		screen, stdout := openTerminal(t)
+		if got := firstLineWith(t, "mark", screen, stdout, args); !strings.Contains(got, escaped) {
+			t.Errorf("%q on a terminal: got %q, want %s", args, got, escaped)
+		}
+		screen, stdout, err := os.Pipe()
+		testutil.Require(t, err)
+		if got := firstLineWith(t, "mark", screen, stdout, args); !strings.Contains(got, raw) {
+			t.Errorf("%q in a pipe: got %q, want %q", args, got, raw)
+		}
+	}
+
+	screen, stdout := openTerminal(t)
+	defer screen.Close()
+	defer stdout.Close()
+	(&monitorPrinter{w: stdout, json: true}).object(raw)
+	got, err := bufio.NewReader(screen).ReadString('\r')
+	testutil.Require(t, err)
+	testutil.Want(t, "line of serf monitor", got, `"`+escaped+"\"\r")
+}
+
 // The log has no colours, because the terminals of containers are recorded.
 func TestLogOnATerminalIsPlainText(t *testing.T) {
 	t.Parallel()
-	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	testutil.NeedFeature(t, "terminals", err)
+	terminal, stdout := openTerminal(t)
 	defer terminal.Close()
-	number, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(int(terminal.Fd()), unix.TIOCSPTLCK, 0)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	stdout, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
 	// Under gVisor, a read does not end when the other side is closed, so a byte marks the end.
 	marker, err := os.OpenFile(stdout.Name(), os.O_WRONLY|unix.O_NOCTTY, 0)
 	testutil.Require(t, err)

@@ -59,7 +59,7 @@ func (o *monitorPrinter) object(v any) {
 	if err != nil {
 		return // never happens with texts and numbers
 	}
-	o.printLine(string(b))
+	o.printLine(jsonFor(o.w, string(b)))
 }
 
 func (o *monitorPrinter) printLine(text string) {

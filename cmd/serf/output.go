@@ -109,8 +109,16 @@ func writeJSON(w io.Writer, v any) error {
 	if err != nil {
 		return failure("Encoding error: %v", err)
 	}
-	_, err = fmt.Fprintf(w, "%s\n", b)
+	_, err = fmt.Fprintln(w, jsonFor(w, string(b)))
 	return err
+}
+
+// jsonFor returns the JSON text for w. A member's tag or response must not control a terminal.
+func jsonFor(w io.Writer, text string) string {
+	if isTerminal(w) {
+		return display.JSON(text)
+	}
+	return text
 }
 
 // emptyIfNil returns m, or an empty map if it is nil, which JSON would show as null.

@@ -64,6 +64,6 @@ func (o *runOutput) printEntry(r runcmd.Result) {
 func (o *runOutput) printHeld(isLast bool) {
 	if r := o.held; r != nil {
 		o.held = nil
-		o.print(resultJSON(*r, o.warnings.take(r.Member, isLast)))
+		o.print(jsonFor(o.w, resultJSON(*r, o.warnings.take(r.Member, isLast))))
 	}
 }

@@ -170,8 +170,10 @@ func (c *console) format(l journal.Line, text string) string {
 		text = strings.TrimSuffix(object.String(), "\n")
 	}
 	text = c.hidden.Hide(text)
-	if c.terminal && !c.json {
-		// A setting such as the agent's name could otherwise control the terminal.
+	// A setting such as the agent's name could otherwise control the terminal.
+	if c.terminal && c.json {
+		text = display.JSON(text)
+	} else if c.terminal {
 		text = display.Text(text)
 	}
 	if c.journald {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/cmd/internal/daemon/config"
+	"serf/cmd/internal/display"
 )
 
 // Validate checks the configuration and the files it refers to, and prints all errors. The checks
@@ -118,7 +119,11 @@ func (c Command) PrintConfig() int {
 		return exitFailure
 	}
 	content, hidden := loaded.MarshalJSONFile()
-	fmt.Fprint(a.command.Stdout, a.source.hidden.Hide(string(content)))
+	text := a.source.hidden.Hide(string(content))
+	if a.out.terminal {
+		text = display.JSON(text)
+	}
+	fmt.Fprint(a.command.Stdout, text)
 	for _, w := range a.source.inputWarnings(loaded) {
 		a.command.Hint(w)
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"serf/agent/journal"
@@ -35,6 +36,23 @@ func Text(s string) string {
 			b.WriteString(Printable(s[:size]))
 		}
 		s = s[size:]
+	}
+	return b.String()
+}
+
+// JSON replaces the characters that Printable escapes, and that an encoder has left in the strings
+// of the JSON text s, with JSON escapes. The value stays the same.
+func JSON(s string) string {
+	var b strings.Builder
+	for _, r := range s {
+		// Characters before the space can only be the white space between values.
+		if r < ' ' || unicode.IsPrint(r) {
+			b.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(&b, `\u%04x`, unit)
+		}
 	}
 	return b.String()
 }
