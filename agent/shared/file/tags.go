@@ -22,7 +22,7 @@ func ReadTags(path string) (tags map[string]string, content []byte, err error) {
 	tags, err = decodeTags(content)
 	if err != nil {
 		//lint:ignore ST1005 scripts match on this text
-		return nil, content, fmt.Errorf("Failed to decode tags file: %w", err)
+		return nil, content, fmt.Errorf("Failed to decode tags file: %w\nhint: check the tags file %s", err, path)
 	}
 	return tags, content, nil
 }

@@ -30,6 +30,9 @@ func TestErrorOfTagsFileNamesTheCause(t *testing.T) {
 		strings.Repeat(" ", tagsBytesMax+1): "Failed to read tags file: " + path + " is larger than 1048576 bytes",
 	} {
 		testutil.WriteFile(t, path, content)
+		if strings.HasPrefix(want, decode) {
+			want += "\nhint: check the tags file " + path
+		}
 		if tags, _, err := ReadTags(path); tags != nil || err == nil || err.Error() != want {
 			t.Errorf("%.40q: got %q, %v, want %s", content, tags, err, want)
 		}

@@ -56,10 +56,22 @@ func withKeyHints(err error, c config.Config) error {
 		case isBadKey && strings.Contains(text, " keyring: "):
 			return keyringHint(c.KeyringFile)
 		case isBadKey && (strings.Contains(text, "Invalid encryption key") || strings.Contains(text, "create memberlist")):
-			return keyhint.For(c.EncryptKey)
+			return encryptKeyHint(c)
 		}
 		return ""
 	})
+}
+
+// encryptKeyHint returns a hint for the rejected key of c, or "". It names the key's file.
+func encryptKeyHint(c config.Config) string {
+	hint := keyhint.For(c.EncryptKey)
+	switch {
+	case c.EncryptKeyFile == "":
+		return hint
+	case hint == "":
+		return "check the key file " + c.EncryptKeyFile
+	}
+	return hint + "\nhint: check the key file " + c.EncryptKeyFile
 }
 
 // keyringHint returns a hint for the first key in a keyring file that has one, or "".

@@ -96,6 +96,9 @@ func readKeyring(path string) (*agent.Keyring, error) {
 	if text, readErr := file.ReadText(path, secretBytesMax); readErr == nil && isKey(strings.TrimSpace(string(text))) {
 		err = withHints(err, "this file contains a key, not a keyring: pass it with 'encrypt_key_file' (-encrypt-file)")
 	}
+	if _, hasPath := errors.AsType[*fs.PathError](err); !hasPath { // HashiCorp Serf's texts omit it
+		err = withHints(err, "check the keyring file "+path)
+	}
 	return nil, err
 }
 

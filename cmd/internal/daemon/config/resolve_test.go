@@ -249,6 +249,7 @@ func TestApplyReload(t *testing.T) {
 }
 
 func TestLoadKeys(t *testing.T) {
+	const check = "\nhint: check the keyring file DIR/"
 	const k1, k2 = "MDEyMzQ1Njc4OWFiY2RlZg==", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 	dir := files(t, map[string]string{
 		"good.json": `["` + k1 + `","` + k2 + `"]`, "none.json": `[]`, "bad.json": `{}`, "base64.json": `["!"]`, "size.json": `["YWJj"]`,
@@ -273,14 +274,14 @@ func TestLoadKeys(t *testing.T) {
 		{name: "keyring", keyring: "good.json", want: []string{"0123456789abcdef", "0123456789abcdef0123456789abcdef"}},
 		{name: "missing", keyring: "missing.json", err: "stat DIR/missing.json: no such file or directory\nhint: this is the keyring file; " +
 			"if you also set an encryption key, for example with -encrypt-file, the agent creates it"},
-		{name: "empty", keyring: "none.json", err: "Keyring file contains no keys"},
+		{name: "empty", keyring: "none.json", err: "Keyring file contains no keys" + check + "none.json"},
 		{name: "object", keyring: "bad.json",
-			err: "Failed to decode keyring file: json: cannot unmarshal object into Go value of type []string"},
+			err: "Failed to decode keyring file: json: cannot unmarshal object into Go value of type []string" + check + "bad.json"},
 		{name: "key", keyring: "gossip.key", err: "Failed to decode keyring file: invalid character 'M' looking for beginning of value\n" +
 			"hint: line 1, column 1: the file is not JSON\n" +
-			"hint: this file contains a key, not a keyring: pass it with 'encrypt_key_file' (-encrypt-file)"},
-		{name: "base64", keyring: "base64.json", err: "Failed to decode key from keyring: illegal base64 data at input byte 0"},
-		{name: "size", keyring: "size.json", err: "Failed to restore keyring: key size must be 16, 24 or 32 bytes"},
+			"hint: this file contains a key, not a keyring: pass it with 'encrypt_key_file' (-encrypt-file)" + check + "gossip.key"},
+		{name: "base64", keyring: "base64.json", err: "Failed to decode key from keyring: illegal base64 data at input byte 0" + check + "base64.json"},
+		{name: "size", keyring: "size.json", err: "Failed to restore keyring: key size must be 16, 24 or 32 bytes" + check + "size.json"},
 		{name: "tags", tagsFile: "t", err: "Tags config not allowed while using tag files"},
 	} {
 		c := Config{TagsFile: tt.tagsFile, EncryptKeySeeds: tt.fromFile, Tags: map[string]string{"a": "b"}}

@@ -76,6 +76,7 @@ func TestKeyringFileHasRoomForAFullKeyringOnly(t *testing.T) {
 	testutil.WriteFile(t, c.KeyringFile, huge)
 	testutil.CheckMemoryLimit(t, len(huge), 4<<20, func() {
 		_, _, err := c.LoadKeys(nil)
-		testutil.Want(t, "error", fmt.Sprint(err), "Failed to read keyring file: keyring is larger than 262144 bytes")
+		testutil.Want(t, "error", fmt.Sprint(err), "Failed to read keyring file: keyring is larger than 262144 bytes\n"+
+			"hint: check the keyring file keyring")
 	})
 }
