@@ -76,6 +76,9 @@ func (c ForClients) ForceLeave(ctx context.Context, node string, prune bool) err
 	return err
 }
 
+// Removals returns the latest members whose leave no view shows.
+func (c ForClients) Removals() *membership.Removals { return c.Agent.removals.Load() }
+
 // repeatForceLeave announces a force-leave of a member of the snapshot after the first attempt to
 // join. The request cannot fail instead, because the survivor of a cluster of two needs it.
 func (a *Agent) repeatForceLeave(node string, prune bool) {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"serf/membership/internal/env"
+	"serf/membership/internal/roster"
 	"serf/swim"
 )
 
@@ -63,3 +64,12 @@ func (c *Cluster) LamportTimes() (member, event, query uint64) {
 
 // Knows reports whether there is a member with the name, in any status.
 func (c *Cluster) Knows(name string) bool { return c.table.Member(name) != nil }
+
+// Removals names the latest members whose leave no view shows, because they were unknown or were
+// pruned immediately. It is immutable, and nil has no names. It is for the packages of this module
+// only, and may change in any release.
+type Removals = roster.Removals
+
+// Removals returns the current removals. It is for the packages of this module only, and may change
+// in any release.
+func (c *Cluster) Removals() *Removals { return c.table.Removals() }

@@ -85,6 +85,7 @@ func (f *fakeAgent) Changed(ctx context.Context, since *membership.View) (*membe
 
 func (f *fakeAgent) RatedView() agent.RatedView                  { return agent.RatedView{View: f.View()} }
 func (f *fakeAgent) LastFailure(string) (agent.Failure, bool)    { return agent.Failure{}, false }
+func (f *fakeAgent) Removed() []string                           { return nil }
 func (f *fakeAgent) Name() string                                { return f.View().Local.Name }
 func (f *fakeAgent) Tags() map[string]string                     { return f.View().Local.Tags }
 func (f *fakeAgent) Keyring() *envelope.Keyring                  { return nil }

@@ -34,6 +34,7 @@ var _ Backend = (*fakeBackend)(nil)
 func (f *fakeBackend) Members() []*eventbus.Member         { return f.members }
 func (f *fakeBackend) Stats() map[string]map[string]string { return f.stats }
 
+func (f *fakeBackend) Removed() []string                       { return nil }
 func (f *fakeBackend) ViewStats() map[string]map[string]string { return f.stats }
 
 func (f *fakeBackend) RecentEvents() []agent.RecentEvent { return nil }

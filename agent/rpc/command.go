@@ -79,6 +79,7 @@ var commands = map[string]command{
 	"list-keys":        {op: control.ManageKeys, kind: kindKeys, handler: withoutBody((*conn).runListKeys), empty: noKeys},
 	"doctor":           {op: control.RunDoctor, handler: withBody((*conn).runDoctor), isConfigured: hasDoctor},
 	"recent-events":    {op: control.ReadEvents, handler: withoutBody((*conn).runRecentEvents)},
+	"removed":          {op: control.ReadMembers, handler: withoutBody((*conn).runRemoved)},
 	"failures":         {op: control.ReadMembers, handler: withoutBody((*conn).runFailures)},
 	"relay-run":        {op: control.RelayRun, handler: withBody((*conn).runRelay), isConfigured: relaysRuns},
 	"report-render":    {op: control.ReadMembers, handler: withBody((*conn).runReportRender), isConfigured: takesReports},

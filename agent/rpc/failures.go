@@ -9,6 +9,7 @@ import (
 )
 
 type failuresReply struct{ Failures []failureRecord }
+type removedReply struct{ Names []string }
 
 // failureRecord is an agent.Failure with an age, because the clocks of client and agent can differ.
 type failureRecord struct {
@@ -49,4 +50,15 @@ func (c *Client) Failures(ctx context.Context) ([]agent.Failure, error) {
 		list[i] = agent.Failure{Member: r.Member, Time: now.Add(-r.Age), Cause: r.Cause, Detail: r.Detail, Reporter: r.Reporter}
 	}
 	return list, nil
+}
+
+func (c *conn) runRemoved(seq uint64) error {
+	return c.replyBody(seq, "", removedReply{c.server.backend.Removed()})
+}
+
+// Removed returns the latest members that were pruned, or have left while the agent did not list
+// them. Some may have returned since. Call it only if [Client.ViewStats] has view.removals.
+func (c *Client) Removed(ctx context.Context) ([]string, error) {
+	reply, err := fetch[removedReply](ctx, c, request{command: "removed"})
+	return reply.Names, err
 }

@@ -77,7 +77,7 @@ func TestTokensHaveRoles(t *testing.T) {
 func TestEveryCommandRequiresItsRole(t *testing.T) {
 	want := map[auth.Role][]string{
 		auth.None:  {"auth", "handshake", "stop"},
-		auth.Read:  {"failures", "get-coordinate", "members", "members-filtered", "members-strict", "recent-events", "report-render", "stats", "stream", "values", "view-stats"},
+		auth.Read:  {"failures", "get-coordinate", "members", "members-filtered", "members-strict", "recent-events", "removed", "report-render", "stats", "stream", "values", "view-stats"},
 		auth.Event: {"event", "query", "relay-run", "respond", "set-value"},
 		auth.Operator: {
 			"doctor", "force-leave", "install-key", "join", "leave", "list-keys", "monitor", "remove-key", "tags", "use-key",

@@ -25,7 +25,7 @@ func TestGenerationChangesOnlyWithTheMembers(t *testing.T) {
 		testutil.Require(t, err)
 		want := statsReply{
 			"agent": {"name": "a"}, "serf": {"health_score": "0"}, "suspects": {},
-			"view": {"state": "joined", "generation": all["view"]["generation"]},
+			"view": {"state": "joined", "generation": all["view"]["generation"], "removals": "0"},
 		}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("got %v, want %v", got, want)
@@ -37,6 +37,30 @@ func TestGenerationChangesOnlyWithTheMembers(t *testing.T) {
 	testutil.Want(t, "generation after an event", generation(), first)
 	testutil.Require(t, c.UpdateTags(t.Context(), map[string]string{"role": "web"}, nil))
 	testutil.Want(t, "new generation after a new tag", generation() != first, true)
+}
+
+func TestForcedLeaveOfAnUnknownMemberReachesTheClientsOfEachAgent(t *testing.T) {
+	cfg := agent.Default("b")
+	cfg.Bind, cfg.Cluster.BroadcastTimeout = netip.MustParseAddrPort("127.0.0.1:0"), testutil.HangTimeout
+	b, err := agent.Start(cfg)
+	testutil.Require(t, err)
+	defer b.Shutdown()
+	a := startAgent(t)
+	_, err = b.Join(t.Context(), []string{a.View().Local.Addr.String()}, false)
+	testutil.Require(t, err)
+	testutil.Require(t, b.ForceLeave(t.Context(), "dead\xff", true))
+	for _, member := range []*agent.Agent{a, b} {
+		_, addr := startServer(t, ForAgent(member), ServerConfig{})
+		c := dialClient(t, addr, "")
+		testutil.Eventually(t, "a removal at "+member.Name(), func() bool {
+			stats, err := c.ViewStats(t.Context())
+			testutil.Require(t, err)
+			return stats["view"]["removals"] == "1"
+		})
+		names, err := c.Removed(t.Context())
+		testutil.Require(t, err)
+		testutil.WantList(t, "removed", names, "dead\xff")
+	}
 }
 
 func TestHungEventLoopDoesNotConfirmItsView(t *testing.T) {

@@ -64,7 +64,11 @@ func (t *Table) storeIntent(name string, i intent) (relay bool, err error) {
 // ErrLTime or ErrIntentsFull; in these cases nothing has changed.
 func (t *Table) OnLeaveIntent(now int64, ltime uint64, name string, prune bool) (relay bool, err error) {
 	t.notePruneSeen(now, name, ltime)
-	return t.applyLeaveIntent(now, intent{leave: true, ltime: ltime, at: now}, name, prune)
+	relay, err = t.applyLeaveIntent(now, intent{leave: true, ltime: ltime, at: now}, name, prune)
+	if relay && t.find(name) == nil {
+		t.removals = t.removals.with(name)
+	}
+	return relay, err
 }
 
 func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (relay bool, err error) {

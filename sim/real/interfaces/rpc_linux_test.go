@@ -36,6 +36,7 @@ func rpcCalls() []call {
 		}},
 		{"RPC view-stats", 0, func(c *client) error { return errorOf(c.rpc.ViewStats(ctx)) }},
 		{"RPC failures", 0, func(c *client) error { return errorOf(c.rpc.Failures(ctx)) }},
+		{"RPC removed", 0, func(c *client) error { return errorOf(c.rpc.Removed(ctx)) }},
 		{"RPC recent-events", 0, func(c *client) error { return errorOf(c.rpc.RecentEvents(ctx)) }},
 		{"RPC stream and RPC stop", shared, func(c *client) error {
 			s, err := c.rpc.Stream(ctx, "*")

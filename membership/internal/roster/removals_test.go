@@ -1,0 +1,35 @@
+package roster
+
+import (
+	"fmt"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestOnlyALeaveThatNoViewShowsIsARemoval(t *testing.T) {
+	m := leavingToBePruned(t)
+	for _, name := range []string{"left", "pruned"} {
+		m.join(name)
+		m.table.OnDeparture(0, name, false, nil)
+	}
+	m.table.OnJoinIntent(1, 50, "returned")
+	for i, name := range []string{"a", "left", "pruned", "pruned", "unknown", "returned"} {
+		m.table.OnLeaveIntent(1, uint64(20+i), name, name == "pruned")
+	}
+	testutil.WantList(t, "names", m.table.Removals().Names(), "pruned", "unknown")
+	testutil.Want(t, "count", m.table.Removals().Count(), 2)
+}
+
+func TestRemovalsAreLimitedAndImmutable(t *testing.T) {
+	var r *Removals
+	for i := range removalsMax {
+		r = r.with(fmt.Sprint(i))
+	}
+	next := r.with("new")
+	testutil.Want(t, "count", next.Count(), removalsMax+1)
+	testutil.Want(t, "names", len(next.Names()), removalsMax)
+	testutil.Want(t, "oldest", next.Names()[0], "1")
+	testutil.Want(t, "newest", next.Names()[removalsMax-1], "new")
+	testutil.Want(t, "oldest of the predecessor", r.Names()[0], "0")
+}
