@@ -151,6 +151,9 @@ func (s *source) read(ctx context.Context) (r reading, err error) {
 		return r, err
 	}
 	r = s.newReading(before, members, after)
+	if r.view.Removed, err = s.readRemoved(ctx, after); err != nil {
+		return r, err
+	}
 	if r.isRated {
 		if err := s.markForced(ctx, r.view.Members); err != nil {
 			return r, err
@@ -169,6 +172,7 @@ type summary struct {
 	connection   int
 	generation   string // of the members; empty if the agent does not report it
 	name, state  string // HashiCorp Serf has no state
+	removals     int    // changes with the result of rpc.Client.Removed; 0 if the agent does not report it
 	isUnanswered bool
 	suspects     map[string]string // never nil
 }
@@ -180,10 +184,27 @@ func (s *source) readSummary(ctx context.Context) (summary, error) {
 	}
 	stats, err := read(ctx)
 	score, _ := strconv.Atoi(stats["serf"]["health_score"]) // 0 if the agent has none
+	removals, _ := strconv.Atoi(stats["view"]["removals"])
 	return summary{
-		connection: s.connections, generation: stats["view"]["generation"], name: stats["agent"]["name"],
+		connection: s.connections, generation: stats["view"]["generation"], name: stats["agent"]["name"], removals: removals,
 		state: stats["view"]["state"], isUnanswered: score > 0, suspects: maps.Collect(maps.All(stats["suspects"])),
 	}, err
+}
+
+// readRemoved returns serverlist.View.Removed. It asks the agent only if that has new names.
+func (s *source) readRemoved(ctx context.Context, now summary) (map[string]bool, error) {
+	if now.removals == 0 {
+		return nil, nil
+	}
+	if now.connection == s.after.connection && now.removals == s.after.removals {
+		return s.last.view.Removed, nil
+	}
+	names, err := s.client.Removed(ctx)
+	removed := make(map[string]bool, len(names))
+	for _, name := range names {
+		removed[name] = true
+	}
+	return removed, err
 }
 
 // isCurrent reports whether s.last is still what the agent would send. A summary includes the

@@ -28,6 +28,7 @@ type countedAgent struct {
 	addr       string
 	members    []*eventbus.Member
 	failures   map[string]time.Time
+	removed    []string
 	stats      summary
 	generation int
 	afterList  func() // runs once, after the members were read
@@ -95,6 +96,14 @@ func (a *countedAgent) LastFailure(member string) (f agent.Failure, ok bool) {
 	return f, ok
 }
 
+func (a *countedAgent) Removed() (names []string) {
+	a.change(func() {
+		a.requests["removed"]++
+		names = a.removed
+	})
+	return names
+}
+
 func (a *countedAgent) Stats() map[string]map[string]string     { return a.groups("stats") }
 func (a *countedAgent) ViewStats() map[string]map[string]string { return a.groups("view-stats") }
 
@@ -104,6 +113,9 @@ func (a *countedAgent) groups(request string) (groups map[string]map[string]stri
 		groups = map[string]map[string]string{"view": {"state": a.stats.state}, "suspects": a.stats.suspects}
 		if a.generation > 0 {
 			groups["view"]["generation"] = fmt.Sprint(a.generation)
+		}
+		if request == "view-stats" && a.removed != nil {
+			groups["view"]["removals"] = fmt.Sprint(len(a.removed))
 		}
 		if a.stats.isUnanswered {
 			groups["serf"] = map[string]string{"health_score": "1"}
@@ -247,6 +259,37 @@ func TestForcedMemberLeavesTheFileImmediately(t *testing.T) {
 	})
 	a.awaitFile("out", "a ")
 	a.awaitLog("is not listed: the member has left")
+}
+
+func TestRemovedMembersAreReadOnlyAfterARemoval(t *testing.T) {
+	a := newCountedAgent(t, aliveA)
+	poll := a.newSource()
+	poll()
+	poll()
+	testutil.Want(t, "requests to an agent that does not report removals", a.count("removed"), 0)
+	a.change(func() { a.removed = []string{"x"} })
+	poll()
+	a.set(aliveA, aliveB)
+	testutil.WantEqual(t, "after another change", poll().view.Removed, map[string]bool{"x": true})
+	poll()
+	testutil.Want(t, "requests", a.count("removed"), 1)
+	testutil.Want(t, "lists", a.count("members"), 3)
+
+	a.change(func() { a.removed = []string{"y"} })
+	a.restart(2, aliveA, aliveB)
+	testutil.Want(t, "x after a restart", poll().view.Removed["x"], false)
+	testutil.WantEqual(t, "with a reused count", poll().view.Removed, map[string]bool{"y": true})
+}
+
+func TestForgottenMemberLeavesTheFileWhenItIsRemoved(t *testing.T) {
+	a := newCountedAgent(t, aliveA, aliveB, named("c", eventbus.StatusFailed), named("d", eventbus.StatusFailed))
+	testutil.WriteFile(t, a.options.Template, `{{range members}}{{.Node}} {{end}}`)
+	a.start()
+	a.awaitFile("out", "a b c d ")
+	a.restart(1, aliveA, aliveB, named("e", eventbus.StatusAlive))
+	a.awaitFile("out", "a b c d e ")
+	a.change(func() { a.removed = []string{"c"} })
+	a.awaitFile("out", "a b d e ")
 }
 
 func TestFileAndTemplateAreFollowedWithoutNewLists(t *testing.T) {

@@ -87,7 +87,8 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		hasFailed := !known.FailedAt.IsZero() || isForced[name]
 		mayRestart := !hasFailed && now.Sub(known.Seen) < membership.RestartWithin && !isAliveAt[known.Addr.Addr()]
 		// An agent that has restarted does not learn of the members that had left before.
-		mayReturn := !wasPruned && (isStillFailed || mayRestart || v.mayBeJoining(now, known.Seen))
+		mayBeForgotten := !v.Removed[name] && (isStillFailed || v.mayBeJoining(now, known.Seen))
+		mayReturn := !wasPruned && (mayRestart || mayBeForgotten)
 		if !isInView && !mayReturn {
 			objection = "it is no longer a member"
 		}

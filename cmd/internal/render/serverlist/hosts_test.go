@@ -36,7 +36,14 @@ func TestHosts(t *testing.T) {
 			{view: "restarted d", after: 2 * ForgetAfter, want: "a b d"}, {view: "restarted d e,@b", after: 2 * ForgetAfter, want: "a d e"},
 			{view: "restarted d", after: ReserveAfter, want: "d"},
 		},
-		"alone for good": {{view: "restarted", after: ForgetAfter, want: ""}},
+		"forgotten and removed": {
+			{view: "a,failed b,failed c", want: "a b c"}, {view: "restarted c -x", want: "a b c"},
+			{view: "restarted doubtful c -a", want: "a b c"}, {view: "restarted c -a", want: "b c"},
+			{view: "restarted a c -a", want: "a b c"}, {view: "restarted a,failed c -a", want: "a b c"},
+		},
+		"last peers are removed":   {{view: "a,failed b,failed c,failed", want: "a b c"}, {view: "restarted -a -b", want: "c"}},
+		"leaves unseen to restart": {{view: "restarted b c -a", want: "a b c"}, {view: "restarted b c -a", after: membership.RestartWithin, want: "b c"}},
+		"alone for good":           {{view: "restarted", after: ForgetAfter, want: ""}},
 	} {
 		var h Hosts
 		h.Update(start, parseView("c b a"))

@@ -283,7 +283,8 @@ func (l *List) observeAbsence(now time.Time, v View, e *entry) {
 	// and the list would shrink to the member that is reaped last.
 	mayBeCutOff := l.Unchecked && !v.Trusted
 	e.isSuspect = false
-	wasPruned := v.Connection != 0 && e.connection == v.Connection && !mayBeCutOff
+	hasDisappeared := v.Connection != 0 && e.connection == v.Connection
+	wasPruned := (hasDisappeared || v.Removed[e.Name]) && !mayBeCutOff
 	switch {
 	case e.Left || wasPruned:
 		e.Left, e.doubt = true, "the member has left or was pruned"

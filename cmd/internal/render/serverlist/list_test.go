@@ -35,12 +35,14 @@ func addrOf(name string) netip.AddrPort {
 }
 
 // parseView reads a text such as "doubtful a b,failed,drained c,@a". A member is alive and up
-// unless a word says otherwise; @a gives it the address of a. The agent has a member of its own.
+// unless a word says otherwise; @a gives it the address of a. The word -a reports a as removed. The
+// agent has a member of its own.
 func parseView(text string) View {
 	if text == "away" {
 		return View{}
 	}
 	v := View{Trusted: true, Connection: 1, Members: []Member{{Name: "lb", Addr: addrOf("lb"), Status: "alive", Excluded: true}}}
+	v.Removed = map[string]bool{}
 	for word := range strings.FieldsSeq(text) {
 		switch word {
 		case "doubtful":
@@ -54,6 +56,10 @@ func parseView(text string) View {
 			continue
 		}
 		parts := strings.Split(word, ",")
+		if name, isRemoved := strings.CutPrefix(word, "-"); isRemoved {
+			v.Removed[name] = true
+			continue
+		}
 		m := Member{Name: parts[0], Addr: addrOf(word), Status: "alive", Tags: tagsOf["up"]}
 		for _, part := range parts[1:] {
 			switch {
@@ -142,6 +148,9 @@ func TestRule(t *testing.T) {
 		"cut off":                  {{view: cut, sick: "c", want: "a b"}},
 		"agent away":               {{view: "away", sick: "a", want: "b c"}},
 		"agent has forgotten":      {{view: "restarted b c", want: "a b c"}},
+		"forgotten and removed":    {{view: "restarted b c -x", want: "a b c"}, {view: "restarted b c -a", want: "b c"}, {view: "away", want: "b c"}},
+		"removed and back":         {{view: "restarted b c -a", want: "b c"}, {view: "restarted a b c -a", want: "a b c"}, {view: "restarted a,failed b c -a", want: "a b c"}},
+		"most are removed":         {{view: "restarted c -a -b", want: "a b c"}},
 		"deploy ends unseen":       {{view: "a,deploying b,deploying c", want: "c"}, {view: "away", sick: "b", want: "a c"}},
 		"failed in a deploy":       {{view: "a,deploying b c", want: "b c"}, {view: "a,deploying,failed b c", want: "a b c"}},
 		"failed in a held install": {{view: "a,held b c", want: "b c"}, {view: "a,held,failed b c", want: "b c"}},

@@ -30,7 +30,8 @@
 //   - With -check=NAME=none, a failed member stays while the view is doubtful. HashiCorp Serf does
 //     not say whether its view is doubtful, so if the local agent is HashiCorp Serf, that exception
 //     never applies, and failed members are removed.
-//   - Hosts keeps a member that a restarted agent has forgotten until a day after its failure.
+//   - Hosts keeps a member that a restarted agent has forgotten until a day after its failure,
+//     unless the agent receives a forced leave for it.
 package serverlist
 
 import (
@@ -70,6 +71,9 @@ type View struct {
 	// Connection is a positive number that changes when the agent may have restarted. A member that
 	// disappears during one connection was pruned. Otherwise the agent may never have known it.
 	Connection int
+	// Removed has the members that the agent knows to have left or been pruned, even if it never
+	// listed them. It says nothing about those in Members, which may have returned.
+	Removed map[string]bool
 }
 
 // Member is a member of a View.
