@@ -127,7 +127,8 @@ func (t *transition) details() string {
 // update replaces the members and records how they differ from the previous ones. The first
 // snapshot changes nothing.
 func (s *state) update(n snapshot) {
-	if s.lost != "" {
+	hasReconnected := s.lost != ""
+	if hasReconnected {
 		s.lost = ""
 		s.add(record{at: n.at, kind: "connected", name: s.addr})
 	}
@@ -164,7 +165,8 @@ func (s *state) update(n snapshot) {
 		s.members[m.Name] = after
 	}
 	for name, m := range previous {
-		if _, listed := s.members[name]; !listed {
+		// The agent may have restarted. It then lacks members that were never reaped.
+		if _, listed := s.members[name]; !listed && !hasReconnected {
 			compare(m.Member, rpc.Member{})
 		}
 	}

@@ -46,6 +46,19 @@ func TestDifferencesBecomeChanges(t *testing.T) {
 	}
 }
 
+func TestMemberThatARestartedAgentLacksWasNotReaped(t *testing.T) {
+	a, b := newMember("a", "alive", ""), newMember("b", "failed", "")
+	s := newState(a, b, newMember("failed", "failed", ""), newMember("left", "left", ""), newMember("unreached", "alive", ""))
+	var kinds []string
+	s.report = func(r record) { kinds = append(kinds, r.kind) }
+	s.disconnected(now, "closed by the agent")
+	s.update(snapshot{at: now, members: []rpc.Member{a, b}})
+	s.update(snapshot{at: now, members: []rpc.Member{a}})
+	if want := []string{"disconnected", "connected", "member-reap"}; !slices.Equal(kinds, want) || shown(s)[2] != "member-reap b" {
+		t.Errorf("got %q, want only b to be reaped", shown(s))
+	}
+}
+
 func TestFilterSelectsMembersThatMatchBeforeOrAfter(t *testing.T) {
 	tags, err := newFilter(map[string]string{"role": "web|api"})
 	if err != nil {
