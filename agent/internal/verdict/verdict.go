@@ -50,6 +50,9 @@ func (v Verdict) With(concerns []Concern) Verdict {
 	}
 	if v.Result == OK {
 		v.Result, v.Text = Warn, "Needs attention: "+concerns[0].Text
+		if others := slices.DeleteFunc(slices.Clone(concerns), func(c Concern) bool { return c.Text == concerns[0].Text }); len(others) > 0 {
+			v.Text += " (and " + number(len(others)) + " more)"
+		}
 	}
 	room := min(len(concerns), concernsMax-len(v.Concerns))
 	v.Concerns = append(v.Concerns[:len(v.Concerns):len(v.Concerns)], concerns[:room]...)
