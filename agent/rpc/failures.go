@@ -56,8 +56,8 @@ func (c *conn) runRemoved(seq uint64) error {
 	return c.replyBody(seq, "", removedReply{c.server.backend.Removed()})
 }
 
-// Removed returns the latest members that were pruned, or have left while the agent did not list
-// them. Some may have returned since. Call it only if [Client.ViewStats] has view.removals.
+// Removed returns the latest members whose leave no list shows, because the agent did not list them
+// or pruned them immediately. Call it only if [Client.ViewStats] has view.removals.
 func (c *Client) Removed(ctx context.Context) ([]string, error) {
 	reply, err := fetch[removedReply](ctx, c, request{command: "removed"})
 	return reply.Names, err

@@ -63,7 +63,7 @@ func (p *program) forceLeave(c *cli.Context) error {
 		p.hint(forceLeaveHint(node, before, prune))
 	} else if !wasRemembered(c, client, node, stats) {
 		// It may have failed before this agent joined, and "serf keys" may have named it.
-		warning := unknownNameWarning(node, stats, "the command takes effect only on members that list this name")
+		warning := unknownNameWarning(node, stats, "the command takes effect only on members and server lists that have this name")
 		fmt.Fprintln(p.stderr, p.hidden.Hide(warning))
 	}
 	if c.String("format") == "text" {

@@ -83,7 +83,7 @@ func (f *forgetful) Stats() map[string]map[string]string { return f.stats }
 func TestUnknownNamesAreReportedEverywhere(t *testing.T) {
 	type stats = map[string]map[string]string
 	const unknown = `warning: unknown member "db" on this agent; `
-	const seeList, onlyOthers = unknown + "see serf members\n", unknown + "the command takes effect only on members that list this name\n"
+	const seeList, onlyOthers = unknown + "see serf members\n", unknown + "the command takes effect only on members and server lists that have this name\n"
 	const doubtful = unknown + "its member list may be incomplete, because it is isolated; run serf doctor\n"
 	for name, tt := range map[string]struct {
 		stats             stats

@@ -56,6 +56,9 @@ func (t *Table) storeIntent(name string, i intent) (relay bool, err error) {
 		name = strings.Clone(name)
 	}
 	t.intents[name] = i
+	if !i.leave {
+		t.removals = t.removals.without(name)
+	}
 	t.env.Stats.IntentStored++
 	return true, nil
 }

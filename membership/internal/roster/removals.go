@@ -9,9 +9,12 @@ import (
 // since its last poll.
 const removalsMax = 4096
 
+// removalNameBytesMax limits their memory, because an intent can name anything.
+const removalNameBytesMax = 1024
+
 // Removals are the names of the latest members that a leave intent has concerned without leaving
 // them in the table: they were pruned immediately, or they were unknown. No view shows such a
-// leave. Some of these members may have joined again since.
+// leave. A member that returns loses its entry, which would otherwise apply to its next absence.
 //
 // A restarted agent does not know the members that had failed before, but its clients do. They must
 // be able to tell a member that an operator has removed from one that is only cut off.
@@ -22,7 +25,7 @@ type Removals struct {
 	names []string
 }
 
-// Count returns how many names were ever added.
+// Count returns how often the names have changed.
 func (r *Removals) Count() uint64 {
 	if r == nil {
 		return 0
@@ -43,11 +46,23 @@ func (r *Removals) with(name string) *Removals {
 	if r == nil {
 		r = new(Removals)
 	}
-	if slices.Contains(r.names, name) {
+	if len(name) > removalNameBytesMax || slices.Contains(r.names, name) {
 		return r
 	}
 	kept := r.names[max(len(r.names)+1-removalsMax, 0):]
 	return &Removals{r.count + 1, append(kept, strings.Clone(name))}
+}
+
+// without returns the successor of r, which lacks name.
+func (r *Removals) without(name string) *Removals {
+	if r == nil {
+		return nil
+	}
+	i := slices.Index(r.names, name)
+	if i < 0 {
+		return r
+	}
+	return &Removals{r.count + 1, slices.Concat(r.names[:i], r.names[i+1:])}
 }
 
 // Removals returns the current removals.

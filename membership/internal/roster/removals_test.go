@@ -2,6 +2,7 @@ package roster
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"serf/sim/testutil"
@@ -32,4 +33,18 @@ func TestRemovalsAreLimitedAndImmutable(t *testing.T) {
 	testutil.Want(t, "oldest", next.Names()[0], "1")
 	testutil.Want(t, "newest", next.Names()[removalsMax-1], "new")
 	testutil.Want(t, "oldest of the predecessor", r.Names()[0], "0")
+}
+
+func TestMemberThatReturnsIsNoLongerRemoved(t *testing.T) {
+	m := leavingToBePruned(t)
+	for _, name := range []string{"joins", "announces", "is announced late", strings.Repeat("x", removalNameBytesMax+1)} {
+		m.table.OnLeaveIntent(1, 20, name, true)
+	}
+	before := m.table.Removals()
+	m.join("joins")
+	m.table.OnJoinIntent(2, 21, "announces")
+	m.table.OnJoinIntent(2, 19, "is announced late")
+	testutil.WantList(t, "names", m.table.Removals().Names(), "is announced late")
+	testutil.Want(t, "count", m.table.Removals().Count(), before.Count()+2)
+	testutil.WantList(t, "earlier names", before.Names(), "joins", "announces", "is announced late")
 }

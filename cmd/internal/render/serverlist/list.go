@@ -284,7 +284,9 @@ func (l *List) observeAbsence(now time.Time, v View, e *entry) {
 	mayBeCutOff := l.Unchecked && !v.Trusted
 	e.isSuspect = false
 	hasDisappeared := v.Connection != 0 && e.connection == v.Connection
-	wasPruned := (hasDisappeared || v.Removed[e.Name]) && !mayBeCutOff
+	// An agent that has not rejoined yet may have received the leave of a restart, but not the return.
+	isRemoved := v.Removed[e.Name] && v.Trusted
+	wasPruned := (hasDisappeared || isRemoved) && !mayBeCutOff
 	switch {
 	case e.Left || wasPruned:
 		e.Left, e.doubt = true, "the member has left or was pruned"

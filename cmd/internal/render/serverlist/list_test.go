@@ -150,6 +150,7 @@ func TestRule(t *testing.T) {
 		"agent has forgotten":      {{view: "restarted b c", want: "a b c"}},
 		"forgotten and removed":    {{view: "restarted b c -x", want: "a b c"}, {view: "restarted b c -a", want: "b c"}, {view: "away", want: "b c"}},
 		"removed and back":         {{view: "restarted b c -a", want: "b c"}, {view: "restarted a b c -a", want: "a b c"}, {view: "restarted a,failed b c -a", want: "a b c"}},
+		"removed in a doubt":       {{view: "restarted doubtful b c -a", want: "a b c"}, {view: "restarted b c -a", want: "b c"}},
 		"most are removed":         {{view: "restarted c -a -b", want: "a b c"}},
 		"deploy ends unseen":       {{view: "a,deploying b,deploying c", want: "c"}, {view: "away", sick: "b", want: "a c"}},
 		"failed in a deploy":       {{view: "a,deploying b c", want: "b c"}, {view: "a,deploying,failed b c", want: "a b c"}},
