@@ -188,8 +188,8 @@ func (c *Client) Stats(ctx context.Context) (map[string]map[string]string, error
 }
 
 // ViewStats returns view.removals, and what a client that polls needs from Stats: agent.name,
-// serf.health_score, view.generation, view.state and suspects. It takes the same time in a cluster
-// of any size. An agent whose Stats lack view.generation rejects it and closes the connection.
+// serf.health_score, serf.lost_names, view.generation, view.state and suspects. It does not read
+// the members. An agent whose Stats lack view.generation rejects it and closes the connection.
 func (c *Client) ViewStats(ctx context.Context) (map[string]map[string]string, error) {
 	return fetch[statsReply](ctx, c, request{command: "view-stats"})
 }

@@ -24,7 +24,7 @@ func TestGenerationChangesOnlyWithTheMembers(t *testing.T) {
 		got, err := c.ViewStats(t.Context())
 		testutil.Require(t, err)
 		want := statsReply{
-			"agent": {"name": "a"}, "serf": {"health_score": "0"}, "suspects": {},
+			"agent": {"name": "a"}, "serf": {"health_score": "0", "lost_names": ""}, "suspects": {},
 			"view": {"state": "joined", "generation": all["view"]["generation"], "removals": "0"},
 		}
 		if !reflect.DeepEqual(got, want) {

@@ -87,7 +87,9 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		hasFailed := !known.FailedAt.IsZero() || isForced[name]
 		mayRestart := !hasFailed && now.Sub(known.Seen) < membership.RestartWithin && !isAliveAt[known.Addr.Addr()]
 		// An agent that has restarted does not learn of the members that had left before.
-		mayBeForgotten := !v.Removed[name] && (isStillFailed || v.mayBeJoining(now, known.Seen))
+		// Nor does it learn of those that failed while it was down, which only its snapshot names.
+		isStillLost := v.Lost[name] && now.Sub(known.Seen) < ReserveAfter && !occupied[known.Addr]
+		mayBeForgotten := !v.Removed[name] && (isStillFailed || isStillLost || v.mayBeJoining(now, known.Seen))
 		mayReturn := !wasPruned && (mayRestart || mayBeForgotten)
 		if !isInView && !mayReturn {
 			objection = "it is no longer a member"
