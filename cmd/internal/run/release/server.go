@@ -183,6 +183,11 @@ func (s *Server) Learn(now time.Time, r *Record) {
 		return
 	}
 	s.state.setRecord(r)
+	if j := s.job; j != nil && !j.wasDown && r.Stamp != j.release.Stamp {
+		// Suppose that v1 was down here, and the commit of v2 arrives while this server drains for v3.
+		// Only a revert to v1 was pointless.
+		j.skipsRevert = false
+	}
 	s.noteSuccess(r.Version)
 	s.catchUp.noteRecord(r.Stamp)
 	s.log("wants %s, released by %s at %s", r.Version, r.Signer, time.UnixMilli(r.Released).UTC().Format(time.RFC3339))

@@ -195,6 +195,20 @@ func TestRepairedServerReturnsOnlyToAVersionThatServes(t *testing.T) {
 	b.awaitScript()
 }
 
+func TestCommitDuringADrainMakesARevertWorthwhile(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.isBroken = true
+	b.run(time.Minute)
+	b.install(2, ForLease)
+	b.peers["a"].Status.Version, b.peers["a"].Status.Unsteady = "v1", true
+	b.Start(b.now, releaseOf(3))
+	b.until(func() bool { return b.job.skipsRevert })
+	b.Learn(b.now, recordOf(2))
+	b.playScript("exit status 1")
+	b.playScript("")
+	b.wantResult(Result{Outcome: Failed, Detail: "exit status 1; reverted to v2", Revert: OK})
+}
+
 func TestLatestNoticeIsShownUntilItsEnd(t *testing.T) {
 	b := newBench(t, installedState(1))
 	running := func() (version string) {
