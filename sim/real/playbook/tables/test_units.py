@@ -134,6 +134,15 @@ class Changes(unittest.TestCase):
                     error = error_of(lambda: units.require_steady([APP]))
                 self.assertEqual(error is None, is_steady)
 
+    def test_a_start_does_not_inherit_earlier_restarts(self) -> None:
+        shown = "Id=a\nLoadState=loaded\nSubState=any\nNRestarts=1\nActiveState="
+        for active, is_reset in [("active", True), ("failed", False), ("activating", False)]:
+            status = systemd.parse_status(shown + active)
+            with self.subTest(active), mock.patch("systemd.status", return_value=status):
+                with mock.patch("host.run", return_value=mock.Mock(returncode=0)) as run:
+                    units.start(APP, "restart")
+                self.assertEqual("reset-failed" in run.call_args[0], is_reset)
+
     def test_warnings(self) -> None:
         tested = "ConditionTimestampMonotonic=5\nConditionResult="
         for properties, count in [
