@@ -20,8 +20,9 @@ func readerGone(w io.Writer) <-chan struct{} {
 		return nil
 	}
 	gone := make(chan struct{})
+	// The caller may close f as soon as the command has returned, so the goroutine must not use it.
+	fds := []unix.PollFd{{Fd: int32(f.Fd())}}
 	go func() { // until the process exits
-		fds := []unix.PollFd{{Fd: int32(f.Fd())}}
 		_, err := unix.Poll(fds, -1)
 		for errors.Is(err, unix.EINTR) {
 			_, err = unix.Poll(fds, -1)
