@@ -112,11 +112,11 @@ func TestPathThatResemblesAFlagOfWindowsIsKept(t *testing.T) {
 	}
 }
 
-// The limit allows for the race detector, as in TestRedactSearchesALongNameOnlyOnce.
+// The limit is twice what the race detector needs, which discards buffers of regexp at random.
 func TestHugeNameCountsAsASecret(t *testing.T) {
 	const start = "exec:x --token-file "
 	command := start + "/x " + strings.Repeat("'-A:b", 8<<10)
-	testutil.CheckMemoryLimit(t, len(command), 1024*len(command), func() {
+	testutil.CheckMemoryLimit(t, len(command), 2048*len(command), func() {
 		if got := RedactExceptPaths(command); got != start+"..." {
 			t.Fatalf("got %.40q in %d bytes, want it truncated", got, len(got))
 		}
