@@ -37,6 +37,10 @@ type Options struct {
 	// server belongs to root, to this user, to the caller of sudo or to the agent's service. While
 	// the agent is stopped, any user can listen on its port. Only Linux reveals the owner.
 	CheckOwner bool
+	// Dialer, if set, opens the connection, for example in a test on virtual time.
+	Dialer interface {
+		DialContext(ctx context.Context, network, address string) (net.Conn, error)
+	}
 	// TLS, if set, is used for connections over TCP.
 	TLS *tls.Config
 	// Timeout limits dialing, TLS, handshake and auth together, and each call. Calls that involve
@@ -98,7 +102,11 @@ func Dial(ctx context.Context, opts Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	nc, err := agent.Dial(ctx, network, address)
+	dial := agent.Dial
+	if opts.Dialer != nil {
+		dial = opts.Dialer.DialContext
+	}
+	nc, err := dial(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func parseChecks(texts []string) (checks, error) {
 // export the kind of a check, so this compares it with one of that kind.
 func (c checks) isTCP(service string) bool {
 	tcp, err := check.Parse([]string{service + "=tcp"})
-	return err == nil && c[service] != nil && *c[service] == tcp[0]
+	return err == nil && c[service] != nil && c[service].On(nil) == tcp[0]
 }
 
 // target is a server to check.
@@ -163,14 +163,15 @@ func (c *checker) attempt(ctx context.Context, t target) error {
 	if failure != nil && !time.Now().Before(deadline) {
 		reason = fmt.Errorf("no result after %v", timeout)
 	}
-	if c.isUnreached(ctx, t.addr, failure) {
+	if c.isUnreached(ctx, t, failure) {
 		return serverlist.Unreached{Err: reason}
 	}
 	return reason
 }
 
 // isUnreached reports whether an attempt has failed, and addr does not accept connections.
-func (c *checker) isUnreached(ctx context.Context, addr netip.AddrPort, failure error) bool {
+func (c *checker) isUnreached(ctx context.Context, t target, failure error) bool {
+	addr := t.addr
 	op, ok := errors.AsType[*net.OpError](failure)
 	if !ok || op.Op != "dial" {
 		return false
@@ -179,8 +180,9 @@ func (c *checker) isUnreached(ctx context.Context, addr netip.AddrPort, failure 
 		return true
 	}
 	// A URL can name a health port that is closed to other hosts, unlike the port for requests.
-	dialer := net.Dialer{Timeout: c.timing.checkTimeout / 2}
-	conn, err := dialer.DialContext(ctx, "tcp", addr.String())
+	ctx, cancel := context.WithTimeout(ctx, c.timing.checkTimeout/2)
+	defer cancel()
+	conn, err := c.checks[t.service].Network().Dial(ctx, addr)
 	if err == nil {
 		_ = conn.Close()
 	}

@@ -35,6 +35,8 @@ type Options struct {
 	Tags map[string]string
 	// Connect connects to the agent. Calls do not overlap.
 	Connect func(context.Context) (*rpc.Client, error)
+	// Network is for the checks. It is nil except in tests.
+	Network check.Network
 	// Reread makes Run read the template again. It may be nil.
 	Reread <-chan os.Signal
 	// Status is called with a summary when the start has succeeded, and whenever the summary

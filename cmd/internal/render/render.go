@@ -145,6 +145,11 @@ func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, check := range c {
+		if check != nil {
+			*check = check.On(o.Network)
+		}
+	}
 	l, err := readLayout(ctx, o.Template, c, t.templateTimeout)
 	if err != nil {
 		return nil, err

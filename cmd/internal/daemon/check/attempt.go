@@ -37,9 +37,9 @@ func (s badStatus) Error() string { return fmt.Sprintf("status %d", int(s)) }
 // redirect, or followed.
 func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
 	if c.command != "" {
-		return runProgram(ctx, procgroup.Words(c.command))
+		return c.Network().Run(ctx, procgroup.Words(c.command))
 	}
-	hosts := hostAddrs(c.hostName(), addr.Addr())
+	hosts := c.Network().Local(c.hostName(), addr.Addr())
 	err := c.connect(ctx, hosts, addr)
 	if r, ok := errors.AsType[redirect](err); ok {
 		return c.follow(ctx, hosts, addr, r)
@@ -72,7 +72,7 @@ func (c Check) connect(ctx context.Context, hosts []netip.Addr, addr netip.AddrP
 
 // request returns the head of the response, or nil if the check has no path.
 func (c Check) request(ctx context.Context, hosts []netip.Addr, addr netip.AddrPort) (*http.Response, error) {
-	raw, err := dial(ctx, hosts, cmp.Or(c.urlPort, addr.Port()))
+	raw, err := c.dial(ctx, hosts, cmp.Or(c.urlPort, addr.Port()))
 	if err != nil {
 		return nil, err
 	}

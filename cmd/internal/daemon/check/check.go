@@ -27,6 +27,8 @@ type Check struct {
 	tls     bool
 
 	isForwarded bool // asks as a load balancer that has received HTTPS; see follow
+
+	network Network // nil for that of this host
 }
 
 // Parse returns the checks in texts of the forms NAME=tcp, NAME=/PATH, NAME=URL and

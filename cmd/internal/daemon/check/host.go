@@ -56,10 +56,10 @@ func isLocal(addr netip.Addr) bool {
 }
 
 // dial connects to the first of addrs that accepts. The error is that of the first address.
-func dial(ctx context.Context, addrs []netip.Addr, port uint16) (_ net.Conn, first error) {
+func (c Check) dial(ctx context.Context, addrs []netip.Addr, port uint16) (_ net.Conn, first error) {
 	for _, addr := range addrs {
 		to := netip.AddrPortFrom(addr, port)
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
+		conn, err := c.Network().Dial(ctx, to)
 		if err == nil {
 			return conn, nil
 		}

@@ -22,6 +22,6 @@ func TestServiceIsLookedForOnThisHostOnly(t *testing.T) {
 func TestCancelledDialReportsTheCancel(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := dial(ctx, loopbacks[:1], 1)
+	_, err := Check{}.dial(ctx, loopbacks[:1], 1)
 	testutil.Want(t, fmt.Sprint(err), errors.Is(err, context.Canceled), true)
 }

@@ -1,0 +1,40 @@
+package check
+
+import (
+	"context"
+	"net"
+	"net/netip"
+)
+
+// Network is what an attempt needs from its host. Tests on virtual time have their own.
+type Network interface {
+	// Local returns the addresses at which to look for a service of this host; see hostAddrs.
+	Local(name string, advertised netip.Addr) []netip.Addr
+	Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error)
+	Run(ctx context.Context, program []string) error
+}
+
+// On returns c with another network than that of this host, unless n is nil.
+func (c Check) On(n Network) Check {
+	c.network = n
+	return c
+}
+
+// Network returns the network of c.
+func (c Check) Network() Network {
+	if c.network == nil {
+		return system{}
+	}
+	return c.network
+}
+
+type system struct{}
+
+func (system) Local(name string, advertised netip.Addr) []netip.Addr {
+	return hostAddrs(name, advertised)
+}
+func (system) Run(ctx context.Context, program []string) error { return runProgram(ctx, program) }
+
+func (system) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", to.String())
+}
