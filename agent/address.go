@@ -26,8 +26,11 @@ var errPublic = errors.New("no private IP address found, and explicit IP not pro
 // isPrivateOnly reports whether an agent at bound must ignore hosts on the internet: it has no key,
 // and no setting names a public address. A private address is no such setting, because the host may
 // have a public one too, or its provider may forward one to it.
-func (c Config) isPrivateOnly(bound netip.AddrPort) bool {
-	named := []netip.Addr{bound.Addr(), c.Cluster.Swim.Advertise.Addr(), c.AdvertiseNetwork.Addr()}
+func (c Config) isPrivateOnly(bound netip.AddrPort, advertised netip.Addr) bool {
+	named := []netip.Addr{bound.Addr(), c.Cluster.Swim.Advertise.Addr()}
+	if c.AdvertiseNetwork.Contains(advertised.Unmap().WithZone("")) {
+		named = append(named, advertised) // 172.0.0.0/8 has both private and public addresses
+	}
 	return c.Keyring.Len() == 0 && c.Transport == nil && !slices.ContainsFunc(named, netaddr.IsPublic)
 }
 

@@ -87,8 +87,9 @@ func (a *siteServer) exit() {
 type matrixSite struct {
 	siteSetup
 	*runtest.World
-	t   *testing.T
-	dir string
+	t     *testing.T
+	dir   string
+	limit string // see knownLimit
 
 	stopRender func()
 	renderLog  siteLog
@@ -178,7 +179,7 @@ func (s *matrixSite) configure(i int, cfg *agent.Config) {
 		checks[i] = c.On(siteNetwork{s, a})
 	}
 	a.monitor = check.New(journal.New(journal.Options{}))
-	a.monitor.Set(checks, check.DefaultInterval)
+	a.monitor.Set(checks, *matrixInterval)
 	cfg.TagFilter = a.monitor
 }
 
@@ -268,6 +269,9 @@ func (s *matrixSite) balance() {
 			a.queue -= siteStep
 			if slices.Contains(used, a) && a.state != appFails {
 				capacity := 1 + 0.05*float64(a.index%3-1)
+				if a.version == "fast" {
+					capacity *= 2
+				}
 				a.queue += time.Duration(float64(siteStep) * s.load * float64(len(s.all)) / float64(len(used)) / capacity)
 			}
 			a.queue = min(max(a.queue, 0), siteQueueMax)

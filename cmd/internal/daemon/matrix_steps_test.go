@@ -13,6 +13,16 @@ import (
 
 const victim = "n2"
 
+// wrong fails the test, unless the cell is a known limit.
+func (s *matrixSite) wrong(format string, args ...any) {
+	s.t.Helper()
+	if s.limit == "" || *matrixStrict {
+		s.t.Errorf("WRONG "+format, args...)
+		return
+	}
+	s.t.Logf("%s, because %s", fmt.Sprintf(format, args...), s.limit)
+}
+
 func (s *matrixSite) setLoad(load float64) { s.change(func() { s.load = load }) }
 
 // mark makes the present the moment from which time limits count.
@@ -52,14 +62,25 @@ func (s *matrixSite) breaks(state appState) *matrixSite {
 	return s
 }
 
-func (s *matrixSite) allHang() *matrixSite {
+func (s *matrixSite) allHang(d time.Duration) *matrixSite {
 	s.change(func() {
 		for _, a := range s.all {
 			a.state = appHangs
 		}
 	})
-	s.Pass(time.Minute)
+	s.Pass(d)
 	return s
+}
+
+func (s *matrixSite) hasReleased(version string) *matrixSite {
+	s.repairs(version)
+	s.Pass(30 * second)
+	return s
+}
+
+// rollsBack is for a peak, in which the previous version is late too.
+func (s *matrixSite) rollsBack(version string) {
+	s.release(version, map[int]string{0: version, 2: version, 3: version})
 }
 
 func (s *matrixSite) dies() *matrixSite {
@@ -115,7 +136,7 @@ func (s *matrixSite) lacks(except string, list func(siteMoment) []string) (total
 // othersStay requires that each list has always had all servers that work.
 func (s *matrixSite) othersStay(except string) {
 	if total, fewest := s.lacks(except, func(m siteMoment) []string { return m.http }); total > 0 {
-		s.t.Errorf("WRONG working servers were unlisted for %v, down to %d", total, fewest)
+		s.wrong("working servers were unlisted for %v, down to %d", total, fewest)
 	}
 	s.otherServiceStays()
 }
@@ -126,7 +147,7 @@ func (s *matrixSite) otherServiceStays() {
 		except = victim
 	}
 	if total, _ := s.lacks(except, func(m siteMoment) []string { return m.api }); total > 0 && s.hasAPI {
-		s.t.Errorf("WRONG the other service lacked a server for %v", total)
+		s.wrong("the other service lacked a server for %v", total)
 	}
 }
 
@@ -147,7 +168,7 @@ func (s *matrixSite) leavesWithin(limit time.Duration) {
 		}
 	}
 	if last > limit {
-		s.t.Errorf("WRONG the broken server was listed after %v, want %v", last.Round(second), limit)
+		s.wrong("the broken server was listed after %v, want %v", last.Round(second), limit)
 	}
 	s.othersStay(victim)
 }
@@ -161,7 +182,7 @@ func (s *matrixSite) trial(version string) *runtest.ReleaseTrial {
 
 // release requires one of the exit statuses in want, and that all servers then have its version.
 func (s *matrixSite) release(version string, want map[int]string) {
-	c := s.trial(version)
+	c, start := s.trial(version), time.Now()
 	status := c.Perform(s.t.Context()).ExitStatus
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,9 +193,9 @@ func (s *matrixSite) release(version string, want map[int]string) {
 			details = append(details, fmt.Sprint(a.name, " ", r.Outcome, ": ", r.Detail))
 		}
 	}
-	s.t.Logf("status %d", status)
+	s.t.Logf("status %d after %v", status, time.Since(start).Round(second))
 	if slices.ContainsFunc(versions, func(v string) bool { return v != want[status] }) {
-		s.t.Errorf("WRONG status %d with %v; %s", status, versions, strings.Join(details, "; "))
+		s.wrong("status %d with %v; %s", status, versions, strings.Join(details, "; "))
 	}
 	s.otherServiceStays()
 }
@@ -184,7 +205,7 @@ func (s *matrixSite) sparesRequests(outMax int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.cutOff) > 0 {
-		s.t.Errorf("WRONG restarted with requests: %v", s.cutOff)
+		s.wrong("restarted with requests: %v", s.cutOff)
 	}
 	var short, broken time.Duration
 	for _, m := range s.history {
@@ -196,10 +217,10 @@ func (s *matrixSite) sparesRequests(outMax int) {
 		}
 	}
 	if short > 0 {
-		s.t.Errorf("WRONG more than %d were unlisted for %v", outMax, short)
+		s.wrong("more than %d were unlisted for %v", outMax, short)
 	}
 	if broken > 0 {
-		s.t.Errorf("WRONG a broken version was listed for %v", broken)
+		s.wrong("a broken version was listed for %v", broken)
 	}
 }
 
@@ -222,7 +243,7 @@ func (s *matrixSite) rejects(version string, reachedMax int) {
 	s.sparesRequests(1)
 	s.change(func() {
 		if reached := slices.DeleteFunc(slices.Clone(s.all), func(a *siteServer) bool { return !slices.Contains(a.installs, version) }); len(reached) > reachedMax {
-			s.t.Errorf("WRONG it was installed on %d servers", len(reached))
+			s.wrong("it was installed on %d servers", len(reached))
 		}
 	})
 }

@@ -7,15 +7,19 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"serf/cmd/internal/daemon/check"
 )
 
 // This file takes each set-up of a website through each situation. A situation has one expected
 // outcome for all set-ups. A new rule for checks, lists or releases adds a row or a column.
 
 var (
-	matrixAll   = flag.Bool("matrix.all", false, "run each cell with both sizes and both files, not with one of the four")
-	matrixDelay = flag.Duration("matrix.delay", 0, "shift the situations against the checks and polls")
-	matrixLogs  = flag.Bool("matrix.logs", false, "print the logs of wrong cells")
+	matrixAll      = flag.Bool("matrix.all", false, "run each cell with both sizes and both files, not with one of the four")
+	matrixDelay    = flag.Duration("matrix.delay", 0, "shift the situations against the checks and polls")
+	matrixInterval = flag.Duration("matrix.interval", check.DefaultInterval, "the check_interval of the agents")
+	matrixStrict   = flag.Bool("matrix.strict", false, "fail for known limits too")
+	matrixLogs     = flag.Bool("matrix.logs", false, "print the logs of wrong cells")
 )
 
 const healthURL, strictURL = "http://localhost:8081/healthz", "http://www.example.com:8000/healthz"
@@ -63,11 +67,31 @@ var matrixSituations = []matrixSituation{
 	{"release-hang", true, func(s *matrixSite) { s.rejects("hangs", 1) }},
 	{"release-500-later", true, func(s *matrixSite) { s.rejects("fails-later", 2) }},
 	{"peak+good-release", false, func(s *matrixSite) { s.longPeak().releasesOrReverts("v2") }},
+	{"peak+faster-release", false, func(s *matrixSite) { s.longPeak().repairs("fast") }},
 	{"peak+release-500", true, func(s *matrixSite) { s.longPeak().rejects("fails", 1) }},
 	{"peak+release-crash", false, func(s *matrixSite) { s.longPeak().rejects("crashes", 1) }},
 	{"peak+release-hang", true, func(s *matrixSite) { s.longPeak().rejects("hangs", 1) }},
 	{"good-release+peak", false, func(s *matrixSite) { s.peakSoon().releasesOrReverts("v2") }},
-	{"all-hang+fix", true, func(s *matrixSite) { s.allHang().repairs("v2") }},
+	{"all-hang+fix", true, func(s *matrixSite) { s.allHang(time.Minute).repairs("v2") }},
+	{"all-hang+early-fix", true, func(s *matrixSite) { s.allHang(18 * second).repairs("v2") }},
+	{"release+all-hang+rollback", true, func(s *matrixSite) { s.hasReleased("v2").allHang(18 * second).repairs("v1") }},
+	{"release+peak+rollback", false, func(s *matrixSite) { s.hasReleased("v2").longPeak().rollsBack("v1") }},
+}
+
+// knownLimit returns why a cell may be wrong, or "". The manual must state each of these.
+func knownLimit(setup siteSetup, situation string) string {
+	isPeak := strings.Contains(situation, "peak")
+	switch {
+	case isPeak && setup.name == "script-tcp":
+		return "the load balancer cannot time the queue"
+	case setup.isDropped && (situation == "agent-dies" || situation == "lb-agent-restarts"):
+		return "only the agents can test the servers"
+	case isPeak && strings.Contains(situation, "release") && (setup.isStatic || setup.agent == "tcp"):
+		return "the check does not show that the queue outlasts -drain"
+	case situation == "peak+agent-dies":
+		return "the last announcement of the agent was down"
+	}
+	return ""
 }
 
 func TestEachSetupInEachSituation(t *testing.T) {
@@ -91,6 +115,7 @@ func TestEachSetupInEachSituation(t *testing.T) {
 
 func playCell(t *testing.T, setup siteSetup, situation matrixSituation) {
 	s := newMatrixSite(t, setup)
+	s.limit = knownLimit(setup, situation.name)
 	defer s.close()
 	defer s.setLoad(-1)
 	if strings.Contains(situation.name, "release") || strings.Contains(situation.name, "fix") {

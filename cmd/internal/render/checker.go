@@ -60,7 +60,14 @@ type target struct {
 	service, member string
 	addr            netip.AddrPort
 	isTimed         bool // see serverlist.Result.Time
+	// mayBeDead makes a timed check connect again. On its open connection, a dead host looks busy.
+	mayBeDead bool
+	// isBlocked makes a timed check use the port for requests, because a firewall drops its own.
+	isBlocked bool
 }
+
+// errBlocked is the result of a timed attempt that needs target.isBlocked.
+var errBlocked = errors.New("the port of the check does not respond")
 
 // series is the repeated check of one target.
 type series struct {
@@ -86,6 +93,7 @@ type checker struct {
 	// timedSlots is slots for timed attempts, which must not delay the removal of a dead host.
 	timedSlots chan struct{}
 	running    map[target]*series
+	hasWorked  sync.Map // the services whose page has responded in time on any server
 	group      sync.WaitGroup
 }
 
@@ -133,9 +141,13 @@ func (c *checker) isSettled() bool {
 }
 
 func (c *checker) repeat(ctx context.Context, s *series) {
-	for ctx.Err() == nil {
+	for t := s.target; ctx.Err() == nil; {
 		began := time.Now()
-		failure := c.attempt(ctx, s.target)
+		failure := c.attempt(ctx, t)
+		if failure == errBlocked {
+			t.isBlocked = true
+			continue
+		}
 		if ctx.Err() == nil {
 			send(ctx, c.outcomes, outcome{s, time.Since(began), failure})
 		}
@@ -155,36 +167,46 @@ func (c *checker) attempt(ctx context.Context, t target) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	deadline := time.Now().Add(timeout)
-	limited, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	failure := c.checks[t.service].AttemptAt(limited, t.addr)
-	reason := failure
-	if failure != nil && !time.Now().Before(deadline) {
-		reason = fmt.Errorf("no result after %v", timeout)
+	how, connectLimit := *c.checks[t.service], timeout
+	standIn, mayBeBlocked := how.StandIn(t.addr)
+	if t.isBlocked {
+		how, mayBeBlocked = standIn, false
 	}
-	if c.isUnreached(ctx, t, failure) {
-		return serverlist.Unreached{Err: reason}
+	// Otherwise a connection is late because the listen queue is full, as in a peak.
+	if t.mayBeDead || mayBeBlocked {
+		connectLimit = c.timing.checkTimeout
 	}
-	return reason
+	r := how.AttemptAt(ctx, t.addr, connectLimit, timeout)
+	if t.isTimed && !t.mayBeDead && mayBeBlocked && r.Kind == check.Unreachable {
+		return errBlocked
+	}
+	if !t.isTimed && r.HasWorked() {
+		c.hasWorked.Store(t.service, true)
+	}
+	if _, hasWorked := c.hasWorked.Load(t.service); r.Fault() != nil && (hasWorked || t.isTimed) {
+		return r.Fault()
+	}
+	if !t.isTimed && (r.Kind == check.Refused || r.Kind == check.Unreachable) && !c.accepts(ctx, t, r.Err) {
+		return serverlist.Unreached{Err: r.Err}
+	}
+	return r.Err
 }
 
-// isUnreached reports whether an attempt has failed, and addr does not accept connections.
-func (c *checker) isUnreached(ctx context.Context, t target, failure error) bool {
-	addr := t.addr
+// accepts reports whether the port for requests accepts connections, after an attempt has failed.
+func (c *checker) accepts(ctx context.Context, t target, failure error) bool {
 	op, ok := errors.AsType[*net.OpError](failure)
-	if !ok || op.Op != "dial" {
-		return false
+	if !ok {
+		return true // it has responded with status 502
 	}
-	if tried, ok := op.Addr.(*net.TCPAddr); ok && tried.Port == int(addr.Port()) {
-		return true
+	if tried, ok := op.Addr.(*net.TCPAddr); ok && tried.Port == int(t.addr.Port()) {
+		return false
 	}
 	// A URL can name a health port that is closed to other hosts, unlike the port for requests.
 	ctx, cancel := context.WithTimeout(ctx, c.timing.checkTimeout/2)
 	defer cancel()
-	conn, err := c.checks[t.service].Network().Dial(ctx, addr)
+	conn, err := c.checks[t.service].Network().Dial(ctx, t.addr)
 	if err == nil {
 		_ = conn.Close()
 	}
-	return err != nil
+	return err == nil
 }

@@ -10,7 +10,8 @@ import (
 // This file decides which text the file has after a failed reload. A rejected text would keep the
 // program from restarting. But a reload also fails for a typo in another site, or for a missing
 // sudo rule, and the old text would then keep dead servers. One reload of the old text tells these
-// causes apart.
+// causes apart. Without a pid file, the command may apply whatever it gets, so the old text is not
+// tried if only the servers have changed. A missing file is tried only on a process in a pid file.
 //
 // If the old text is rejected too, the new text is written back. But if "serf render" has started
 // with a template that was never loaded, the previous file first stays for up to two minutes,
@@ -53,6 +54,10 @@ func (r *reloader) restore(ctx context.Context, offered *content, failure error)
 	if known == causeOther || (known == causeUnknown && ctx.Err() != nil) {
 		return false, nil
 	}
+	// A script would remove all servers, and a program that starts just now would lack its file.
+	if p, _ := lookAt(r.pidFile); known == causeUnknown && p.pid == 0 && r.file.wasMissing() {
+		return false, nil
+	}
 	if isWithdrawn, err := r.file.withdraw(offered); !isWithdrawn {
 		return false, err
 	}
@@ -88,7 +93,7 @@ var waitReasons = map[cause]string{
 // retry.
 func (r *reloader) awaitProgram(ctx context.Context) error {
 	known := r.file.knownCause()
-	if reason := waitReasons[known]; reason != "" && time.Now().Before(r.bootsUntil) {
+	if reason := waitReasons[known]; reason != "" && time.Now().Before(r.bootsUntil) && r.file.mayReloadGood() {
 		err := r.reload(ctx)
 		r.forgetLateLoads()
 		if err != nil {

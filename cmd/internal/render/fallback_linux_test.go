@@ -43,6 +43,23 @@ func (s *site) rejectTypo() (stop func()) {
 	return stop
 }
 
+// A script that calls the API of a cloud load balancer applies whatever it gets.
+func TestCommandNeverGetsAnOldOrMissingList(t *testing.T) {
+	s := newSite(t)
+	s.setReload(`echo "$(cat out)" >>runs; test ! -e broken`)
+	testutil.WriteFile(t, s.path("broken"), "")
+	s.start()
+	s.awaitRuns("a b c ", 3)
+	testutil.Require(t, os.Remove(s.path("broken")))
+	s.awaitLog("reloaded")
+	testutil.WriteFile(t, s.path("broken"), "")
+	before := s.runsOf("a b c ")
+	s.a.isDown.Store(true)
+	s.awaitRuns("b c ", 3)
+	testutil.Want(t, "reloads without a file", s.runsOf(""), 0)
+	testutil.Want(t, "reloads of the old list", s.runsOf("a b c "), before)
+}
+
 func TestRejectedTextIsWithdrawnAndConfirmsNoDrain(t *testing.T) {
 	s, awaitList := newListedSite(t)
 	s.rejectTypo()
@@ -112,7 +129,7 @@ func TestFileStaysCurrentIfTheGoodTextFailsToo(t *testing.T) {
 	s.awaitRuns("c ", 3)
 	stop()
 	wantFile(t, s.options.Out, "c ")
-	testutil.Want(t, "reloads of the good text", s.runsOf("a b c "), 2)
+	testutil.Want(t, "reloads of the good text", s.runsOf("a b c "), 1)
 	s.wantLog(isRestored, 0)
 }
 
@@ -120,7 +137,11 @@ func TestRejectedFirstTextLeavesWhatWasFound(t *testing.T) {
 	for _, found := range []string{"", "by hand"} {
 		s := newSite(t)
 		s.setReload(picky)
-		if found != "" {
+		if found == "" { // only a program with a pid file gets a missing file
+			s.options.PIDFile = s.path("pid")
+			s.startMaster()
+			s.setReload(picky + " && echo start >orders")
+		} else {
 			testutil.WriteFile(t, s.options.Out, found)
 		}
 		for _, typo := range []string{"typo", "typo", "another typo"} {

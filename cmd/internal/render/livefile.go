@@ -18,6 +18,9 @@ import (
 // The loop and the reloader use a liveFile concurrently.
 type liveFile struct {
 	path string
+	// isDaemon reports a program with a pid file. It keeps its configuration after a failed reload, so
+	// the good text changes nothing for it.
+	isDaemon bool
 
 	mu     sync.Mutex
 	latest *content // nil until the loop has a text
@@ -37,6 +40,9 @@ type liveFile struct {
 type content struct {
 	text     []byte
 	isAbsent bool
+	// These have produced the text. The strings are digests, and are empty if they are unknown.
+	servers, template string
+	values            map[string]string
 }
 
 // cause is what is known about the reloads that have failed since the last success.
@@ -78,7 +84,7 @@ func (f *liveFile) read() *content {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return &content{text, err != nil}
+	return &content{text: text, isAbsent: err != nil}
 }
 
 // open takes the present file as the good text. s is the stored state, and template the source of
@@ -94,6 +100,7 @@ func (f *liveFile) open(s *state, template string) {
 	if found.isAbsent && len(s.InFile) > 0 && !wasRestored {
 		return // the program may still use the deleted list, and would lose it in a reload
 	}
+	found.template, found.values = s.Loaded, s.Values
 	f.good = found
 	f.isUntried = s.Loaded != "" && s.Loaded != digest([]byte(template))
 	if wasRestored && s.Rejected.Template == digest([]byte(template)) {
@@ -122,11 +129,10 @@ func (f *liveFile) contains(text []byte) bool {
 	return found.equal(&content{text: text})
 }
 
-// set makes text the latest one, and writes it unless the file is held.
-func (f *liveFile) set(text []byte, rights *file.Rights, mode fs.FileMode) (err error) {
+// set makes next the latest one, and writes it unless the file is held.
+func (f *liveFile) set(next *content, rights *file.Rights, mode fs.FileMode) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	next := &content{text: text}
 	f.rights, f.mode = rights, mode
 	if f.held == nil {
 		err = f.write(next)
@@ -202,8 +208,38 @@ func (f *liveFile) withdraw(failed *content) (bool, error) {
 	if f.good == nil || failed == nil {
 		return false, nil
 	}
+	if f.cause != causeText && f.isOutdatedBy(failed) {
+		return false, nil
+	}
 	err := f.hold(f.good)
 	return err == nil, err
+}
+
+// isOutdatedBy reports whether the command must not get the good text in place of c. It may send the
+// file to an API, which would get dead servers back. That is worth the risk only if a person
+// has changed something that the program may reject. The caller holds mu.
+func (f *liveFile) isOutdatedBy(c *content) bool {
+	if f.isDaemon || f.good == nil || c == nil {
+		return false
+	}
+	isEdited := f.good.template != c.template
+	for name, text := range c.values {
+		isEdited = isEdited || f.good.values[name] != text
+	}
+	return !isEdited && f.good.servers != c.servers
+}
+
+// wasMissing reports whether the good text is only a file that was missing or empty at the start.
+func (f *liveFile) wasMissing() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.good != nil && f.good.servers == "" && len(f.good.text) == 0
+}
+
+func (f *liveFile) mayReloadGood() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.isOutdatedBy(f.latest)
 }
 
 // noteLoaded takes the result of offer after a successful reload.

@@ -36,7 +36,7 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 	changed = o.wasEdited // the other program may have written the right text, but not reloaded it
 	o.wasWritten = !o.file.contains(p.text)
 	o.noteRights()
-	o.err = o.file.set(p.text, o.rights, newMode(p))
+	o.err = o.file.set(&content{text: p.text, servers: p.serversDigest(), template: p.template, values: p.values}, o.rights, newMode(p))
 	if o.wasWritten {
 		o.writtenAt = now
 		o.noteRights()

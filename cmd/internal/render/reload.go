@@ -67,7 +67,7 @@ type reloadResult struct {
 
 func newReloader(o Options, t timing) *reloader {
 	return &reloader{
-		command: o.Reload, pidFile: o.PIDFile, timing: t, file: &liveFile{path: o.Out},
+		command: o.Reload, pidFile: o.PIDFile, timing: t, file: &liveFile{path: o.Out, isDaemon: o.PIDFile != ""},
 		requests: make(chan struct{}, 1), results: make(chan reloadResult),
 	}
 }

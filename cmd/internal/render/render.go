@@ -133,7 +133,6 @@ type renderer struct {
 	unset   map[string]bool // the environment variables that have been logged
 
 	unchecked map[string]bool // the services without a -check that have been logged
-	loose     []looseFilter   // those that have not been logged
 	unmatched string          // see unmatchedFilter
 }
 
@@ -156,7 +155,7 @@ func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
 	}
 	log := &reporter{w: o.Stderr, remind: t.remind, problems: map[string]*problem{}}
 	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, samplers: newSamplers(c, t), unchecked: map[string]bool{}}
-	r.loose = findLooseFilters(o.Tags, log)
+	warnOfStraySpaces(o.Tags, log)
 	r.adopt(l)
 	return r, nil
 }
@@ -207,7 +206,7 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 			d.targets = append(d.targets, target{service: name, member: s.Name, addr: s.Addr})
 		}
 		for _, s := range result.Time {
-			d.targets = append(d.targets, target{service: name, member: s.Name, addr: s.Addr, isTimed: true})
+			d.targets = append(d.targets, target{service: name, member: s.Name, addr: s.Addr, isTimed: true, mayBeDead: l.MayBeDead(s.Name)})
 		}
 		if view.Unanswered {
 			// A local server that gets sick during a cut must not make the check count as wrong.
@@ -230,7 +229,6 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 		d.input[valuesKey] = list{values: r.state.Values}
 	}
 	d.input.markInFile(r.state.InFile)
-	r.loose = reportLooseFilters(r.loose, v, r.log)
 	if v.Trusted { // any other view may lack the members that match
 		r.unmatched = unmatchedFilter(r.state.Tags, v.Members)
 	}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/netip"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"serf/agent/rpc"
 	"serf/agent/shared/servicetag"
 	"serf/cmd/internal/render/serverlist"
+	"serf/cmd/internal/run/wire"
 )
 
 // pollsApart is the least ratio of the interval of quick polls to their duration.
@@ -28,8 +28,8 @@ const pollsApart = 10
 // selected can still take over the address of a server.
 type source struct {
 	connect     func(context.Context) (*rpc.Client, error)
-	filters     map[string]*regexp.Regexp // by tag
-	client      *rpc.Client               // nil: not connected
+	filters     map[string]func(string) bool // by tag
+	client      *rpc.Client                  // nil: not connected
 	connections int
 
 	last          reading   // of the last poll that has succeeded
@@ -62,13 +62,13 @@ func (r reading) hasContentOf(other reading) bool {
 }
 
 func newSource(o Options) (*source, error) {
-	s := &source{connect: o.Connect, filters: map[string]*regexp.Regexp{}}
+	s := &source{connect: o.Connect, filters: map[string]func(string) bool{}}
 	for key, expr := range o.Tags {
-		re, err := rpc.CompileFilter(expr)
+		matches, err := wire.CompileFilter(expr)
 		if err != nil {
 			return nil, fmt.Errorf("invalid -tag %q: %w", key+"="+expr, err)
 		}
-		s.filters[key] = re
+		s.filters[key] = matches
 	}
 	return s, nil
 }
@@ -281,8 +281,8 @@ func (s *source) markForced(ctx context.Context, members []serverlist.Member) er
 }
 
 func (s *source) selects(tags map[string]string) bool {
-	for key, re := range s.filters {
-		if !re.MatchString(tags[key]) {
+	for key, matches := range s.filters {
+		if !matches(tags[key]) {
 			return false
 		}
 	}

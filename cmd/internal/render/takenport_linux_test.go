@@ -65,7 +65,7 @@ func TestReloadOfTheGoodTextIsNotTakenForARepair(t *testing.T) {
 	r.file.open(new(state), "")
 	good := r.file.read()
 	b.takePort()
-	testutil.Require(t, r.file.set(r.file.read().text, nil, 0o600))
+	testutil.Require(t, r.file.set(r.file.read(), nil, 0o600))
 	r.request()
 	wantError(t, (<-r.results).err, "a port is probably in use")
 	wantError(t, (<-r.results).err, isRestored)

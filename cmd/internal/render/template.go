@@ -176,6 +176,6 @@ func (l *layout) execute(ctx context.Context, input lists, spared map[serverKey]
 	if len(p.emptyQueries()) > 0 {
 		p.text = fillUpstreams(p.text, l.source)
 	}
-	p.mayHaveSecret = l.possibleSecrets > 0
+	p.mayHaveSecret, p.template = l.possibleSecrets > 0, digest([]byte(l.source))
 	return p, nil
 }

@@ -2,6 +2,7 @@ package render
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -105,6 +106,9 @@ func (p *page) addresses() map[serverKey]netip.AddrPort {
 	}
 	return p.addrs
 }
+
+// serversDigest identifies the servers that the template has got.
+func (p *page) serversDigest() string { return digest(fmt.Append(nil, p.addresses())) }
 
 // knows reports whether the rule still has an entry for a server.
 func (s *state) knows(key serverKey) bool {

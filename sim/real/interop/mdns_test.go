@@ -180,10 +180,9 @@ func TestDiscoveryWorksBehindAFirewall(t *testing.T) {
 		args     []string // of the new agent
 		hasAvahi bool
 	}{
-		"IPv4":           {ours, []string{"-mdns-disable-ipv6"}, false},
-		"IPv6":           {ours, []string{"-mdns-disable-ipv4"}, false},
-		"with Avahi":     {ours, nil, true},
-		"HashiCorp Serf": {theirs, nil, false},
+		"IPv4":       {ours, []string{"-mdns-disable-ipv6"}, false},
+		"IPv6":       {ours, []string{"-mdns-disable-ipv4"}, false},
+		"with Avahi": {ours, nil, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

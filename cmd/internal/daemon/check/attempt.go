@@ -33,53 +33,79 @@ type badStatus int
 
 func (s badStatus) Error() string { return fmt.Sprintf("status %d", int(s)) }
 
-// attempt tests the service that is advertised at addr once. It returns the reason if it fails, a
-// redirect, or followed.
-func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
+// attempt tests the service that is advertised at addr once. Its time limit is that of ctx.
+func (c Check) attempt(ctx context.Context, addr netip.AddrPort) Result {
 	if c.command != "" {
-		return c.Network().Run(ctx, procgroup.Words(c.command))
+		return resultOf(c.Network().Run(ctx, procgroup.Words(c.command)))
 	}
 	hosts := c.Network().Local(c.hostName(), addr.Addr())
-	err := c.connect(ctx, hosts, addr)
-	if r, ok := errors.AsType[redirect](err); ok {
-		return c.follow(ctx, hosts, addr, r)
-	}
-	return err
+	return c.follow(func(c Check) error {
+		err := c.ask(ctx, ctx, hosts, addr)
+		if resultOf(err).Kind != Passed && hasExpired(ctx) {
+			return fmt.Errorf("%w in time", errTimeout)
+		}
+		return err
+	})
 }
 
-// AttemptAt tests the server at addr once, which may be on another host. It returns the reason if
-// that fails, which wraps a [*net.OpError] if there was no connection. A check with a URL uses the
+// AttemptAt is the attempt of an agent for the server at addr, which may be on another host. It
+// waits up to connectLimit for each connection, and up to limit for each request. A check with a URL uses the
 // port of the URL. A check with exec: always fails.
-func (c Check) AttemptAt(ctx context.Context, addr netip.AddrPort) error {
+func (c Check) AttemptAt(ctx context.Context, addr netip.AddrPort, connectLimit, limit time.Duration) Result {
 	if c.command != "" {
-		return errors.New("an exec: check cannot test another host")
+		return resultOf(errors.New("an exec: check cannot test another host"))
 	}
-	err := c.connect(ctx, []netip.Addr{addr.Addr()}, addr)
-	if isRedirect(err) {
+	return c.follow(func(c Check) error {
+		// An application that redirects by itself makes each request wait in its queue.
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		dialing, cancel := context.WithTimeout(ctx, connectLimit)
+		defer cancel()
+		err := c.ask(ctx, dialing, []netip.Addr{addr.Addr()}, addr)
+		switch kind := resultOf(err).Kind; {
+		case kind == Unreachable && hasExpired(dialing):
+			return shortened{fmt.Sprintf("%v after %v", errTimeout, min(connectLimit, limit)), err}
+		case kind != Passed && hasExpired(ctx):
+			return fmt.Errorf("%w after %v", errTimeout, limit)
+		}
+		return err
+	})
+}
+
+// StandIn returns a check that only times the port of addr, if c uses another. Any response below
+// 500 passes it, because the page may exist only on the other port.
+func (c Check) StandIn(addr netip.AddrPort) (_ Check, exists bool) {
+	exists = c.urlPort != 0 && c.urlPort != addr.Port()
+	c.urlPort, c.tls, c.isStandIn = 0, false, true
+	return c, exists
+}
+
+// hasExpired does not depend on the timer of ctx, which may fire after that of a connection.
+func hasExpired(ctx context.Context) bool {
+	deadline, hasDeadline := ctx.Deadline()
+	return hasDeadline && !time.Now().Before(deadline)
+}
+
+// ask sends one request to the first of hosts that accepts before dialing ends. It returns nil, a
+// redirect or a failure.
+func (c Check) ask(ctx, dialing context.Context, hosts []netip.Addr, addr netip.AddrPort) error {
+	raw, err := c.dial(dialing, hosts, cmp.Or(c.urlPort, addr.Port()))
+	if err != nil {
+		return err
+	}
+	defer raw.Close()
+	if c.path == "" {
 		return nil
 	}
-	return err
-}
-
-// connect is attempt for a check without a program. It uses the first of hosts that accepts.
-func (c Check) connect(ctx context.Context, hosts []netip.Addr, addr netip.AddrPort) error {
-	response, err := c.request(ctx, hosts, addr)
-	if response == nil {
+	response, err := c.request(ctx, raw, addr)
+	if err != nil {
 		return err
 	}
 	return c.judge(response)
 }
 
-// request returns the head of the response, or nil if the check has no path.
-func (c Check) request(ctx context.Context, hosts []netip.Addr, addr netip.AddrPort) (*http.Response, error) {
-	raw, err := c.dial(ctx, hosts, cmp.Or(c.urlPort, addr.Port()))
-	if err != nil {
-		return nil, err
-	}
-	defer raw.Close()
-	if c.path == "" {
-		return nil, nil
-	}
+// request returns the head of the response.
+func (c Check) request(ctx context.Context, raw net.Conn, addr netip.AddrPort) (*http.Response, error) {
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
 	conn := raw
 	if c.tls {
@@ -99,13 +125,13 @@ func (c Check) request(ctx context.Context, hosts []netip.Addr, addr netip.AddrP
 	return get(conn, headers, c.path)
 }
 
-// judge returns the result of an attempt with this response.
+// judge returns nil, a redirect or a failure.
 func (c Check) judge(response *http.Response) error {
 	target := location(response)
 	switch class := response.StatusCode / 100; {
-	case class == 2, class == 3 && c.host == "" && target == "":
+	case class == 2, class == 4 && c.isStandIn, class == 3 && c.urlPort == 0 && target == "":
 		return nil
-	case class == 3 && c.host == "":
+	case class == 3 && c.urlPort == 0:
 		// A check with only a path cannot name the host or scheme that the server wants, so a
 		// redirect passes. A check with a URL can, so there a redirect fails.
 		return redirect(quote(target))

@@ -22,7 +22,7 @@ func TestProgramsPassWithStatusZero(t *testing.T) {
 	} {
 		wantReason(t, script, runProgram(t.Context(), []string{"sh", "-c", script}), want)
 	}
-	wantReason(t, "a missing program", Check{command: "/no/such/program"}.attempt(t.Context(), netip.MustParseAddrPort("127.0.0.1:0")), "fork/exec /no/such/program")
+	wantReason(t, "a missing program", Check{command: "/no/such/program"}.reason(t.Context(), netip.MustParseAddrPort("127.0.0.1:0")), "fork/exec /no/such/program")
 }
 
 func TestProgramIsKilledWithItsChildren(t *testing.T) {

@@ -27,6 +27,18 @@ func wantReason(t *testing.T, what string, err error, want string) {
 	}
 }
 
+// reason returns the failure of an attempt, or the redirect with which it has passed.
+func (c Check) reason(ctx context.Context, addr netip.AddrPort) error {
+	r := c.attempt(ctx, addr)
+	switch {
+	case r.doubt != nil:
+		return fmt.Errorf("untested: %w", r.doubt)
+	case r.Redirect != "":
+		return redirect(r.Redirect)
+	}
+	return r.Err
+}
+
 func TestAttemptsOverTheNetwork(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/status/{code}", func(w http.ResponseWriter, r *http.Request) {
@@ -61,15 +73,15 @@ func TestAttemptsOverTheNetwork(t *testing.T) {
 		"": "", "/status/200": "", "/status/204?a=b": "", "/status/302": "redirect to /status/500", "/endless": "",
 		"/unchanged": "", "/status/400": "status 400", "/status/503": "status 503", "/hints": "status 502", "/other": "no HTTP response: ",
 	} {
-		err := Check{path: path}.attempt(t.Context(), addr)
+		err := Check{path: path}.reason(t.Context(), addr)
 		wantReason(t, path, err, want)
 		if text := fmt.Sprint(err); len(text) > 2*quotedBytesMax || strings.Contains(text, "\x1b") {
 			t.Errorf("%s: the reason %q is not fit for a log", path, text)
 		}
 	}
-	wantReason(t, "a hung server", Check{path: "/hung"}.attempt(ctx, addr), "no HTTP response")
+	wantReason(t, "a hung server", Check{path: "/hung"}.reason(ctx, addr), "no HTTP response")
 	server.Close()
-	wantReason(t, "a closed port", Check{}.attempt(t.Context(), addr), addr.String()+": ")
+	wantReason(t, "a closed port", Check{}.reason(t.Context(), addr), addr.String()+": ")
 }
 
 func TestURLIsTestedOnThisHost(t *testing.T) {
@@ -101,7 +113,7 @@ func TestURLIsTestedOnThisHost(t *testing.T) {
 		{"127.0.0.1", "http://www.invalid:PLAIN/busy", "status 503"},
 		{"127.0.0.1", "https://www.invalid:PLAIN/", "no TLS handshake: "},
 	} {
-		err := mustParse(t, "a="+ports.Replace(c[1]))[0].attempt(t.Context(), netip.MustParseAddrPort(c[0]+":1"))
+		err := mustParse(t, "a="+ports.Replace(c[1]))[0].reason(t.Context(), netip.MustParseAddrPort(c[0]+":1"))
 		wantReason(t, c[1], err, c[2])
 		if strings.HasPrefix(c[2], "status") && fmt.Sprint(err) != c[2] {
 			t.Errorf("%s: the reason has more than %q: %v", c[1], c[2], err)
@@ -116,7 +128,7 @@ func TestAttemptClosesItsConnection(t *testing.T) {
 	testutil.Require(t, err)
 	defer l.Close()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would close it too
-	testutil.Require(t, Check{}.attempt(t.Context(), netip.MustParseAddrPort(l.Addr().String())))
+	testutil.Require(t, Check{}.reason(t.Context(), netip.MustParseAddrPort(l.Addr().String())))
 	conn, err := l.Accept()
 	testutil.Require(t, err)
 	defer conn.Close()

@@ -27,6 +27,7 @@ type Check struct {
 	tls     bool
 
 	isForwarded bool // asks as a load balancer that has received HTTPS; see follow
+	isStandIn   bool // see StandIn
 
 	network Network // nil for that of this host
 }

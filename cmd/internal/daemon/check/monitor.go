@@ -204,7 +204,9 @@ func (m *Monitor) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), procgroup.EndTimeout)
 	defer cancel()
 	for _, s := range services { // programs would survive the exit of this process
-		_ = s.within(ctx, procgroup.EndTimeout, func(context.Context) error { return nil })
+		for _, l := range []lane{s.busy, s.patient} {
+			_ = l.within(ctx, procgroup.EndTimeout, false, func(context.Context) Result { return Result{} })
+		}
 	}
 }
 
@@ -244,31 +246,36 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 		m.host = m.agent.View().Local.Addr.Addr()
 	}
 	c, addr, timeout := s.check, netip.AddrPortFrom(m.host.Unmap(), s.port), m.interval
-	m.mu.Unlock()
 	start := time.Now()
-	result := s.within(ctx, timeout, func(ctx context.Context) error { return m.attempt(c, ctx, addr) })
+	attempt := func(ctx context.Context) Result { return m.attempt(c, ctx, addr) }
+	late, result := m.lateAttempt(ctx, s, attempt), s.last
+	m.mu.Unlock()
+	if late == nil {
+		result = s.busy.within(ctx, timeout, c.path != "", attempt)
+	} else if late.await(ctx, timeout) {
+		result = late.result
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if ctx.Err() != nil {
 		// The attempt was aborted, or has tested a previous port, check or release.
 		return false
 	}
-	failure := s.resolve(result)
-	r, ok := errors.AsType[redirect](failure)
-	if ok {
+	s.noteRaw(result)
+	result = s.resolve(result)
+	failure := result.Err
+	if result.Redirect != "" {
 		// A proxy that redirects to HTTPS passes even while the application is down.
-		failure = nil
-		m.warnOfRedirect(s, r)
+		m.warnOfRedirect(s, redirect(result.Redirect))
 	}
 	if failure == nil {
-		s.passedWith = r
+		s.passedWith = result.Redirect
 	}
 	wasHeld := s.held
 	if failure != nil && s.status.Up && m.intervalOf(s) < m.interval {
 		s.hurriedAt = time.Now()
 	}
-	changed = s.record(start, failure)
-	s.noteServerError(result)
+	changed = s.record(start, result)
 	hasNewCause := s.cause.observe(failure)
 	if changed || (hasNewCause && s.status.IsDown()) {
 		m.logStatus(s)
@@ -293,7 +300,7 @@ func (m *Monitor) Redirects() map[string]string {
 	targets := map[string]string{}
 	for name, s := range m.services {
 		if s.status.Up && s.passedWith != "" {
-			targets[name] = string(s.passedWith)
+			targets[name] = s.passedWith
 		}
 	}
 	return targets

@@ -60,12 +60,16 @@ func (f *fixture) configure(i int, cfg *agent.Config) {
 		return
 	}
 	f.monitor = New(journal.New(journal.Options{}))
-	f.monitor.attempt = func(_ Check, ctx context.Context, addr netip.AddrPort) error {
+	f.monitor.attempt = func(_ Check, ctx context.Context, addr netip.AddrPort) Result {
 		f.mu.Lock()
 		f.attempts = append(f.attempts, addr)
 		result := f.result
 		f.mu.Unlock()
-		return result(ctx)
+		err := result(ctx)
+		if r, ok := errors.AsType[rejected](err); ok {
+			return Result{Redirect: "https://a/up", doubt: r.error}
+		}
+		return resultOf(err)
 	}
 	f.t.Cleanup(f.monitor.Close)
 	f.monitor.Set(mustParse(f.t, "http=tcp"), DefaultInterval)
@@ -184,9 +188,9 @@ func TestSlowCheckDelaysTheStartByASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New(nil)
 		defer m.Close()
-		m.attempt = func(c Check, ctx context.Context, _ netip.AddrPort) error {
+		m.attempt = func(c Check, ctx context.Context, _ netip.AddrPort) Result {
 			sleep(ctx, map[string]time.Duration{"fast": time.Millisecond, "slow": time.Minute, "hung": time.Hour}[c.name])
-			return ctx.Err()
+			return resultOf(ctx.Err())
 		}
 		m.Set(mustParse(t, "fast=tcp", "slow=tcp", "hung=tcp"), 5*time.Minute)
 		w := agenttest.Cluster(t, 0, func(_ int, cfg *agent.Config) {
@@ -448,11 +452,11 @@ func withBare(t *testing.T, interval time.Duration, result func(context.Context)
 	synctest.Test(t, func(t *testing.T) {
 		m := &bare{Monitor: New(journal.New(journal.Options{})), t: t, began: time.Now(), tags: map[string]string{"port_a": "1", "port_b": "2"}}
 		defer m.Close()
-		m.attempt = func(c Check, ctx context.Context, _ netip.AddrPort) error {
+		m.attempt = func(c Check, ctx context.Context, _ netip.AddrPort) Result {
 			m.mu.Lock()
 			m.attempts = append(m.attempts, fmt.Sprint(c.name, c.path, "@", time.Since(m.began)))
 			m.mu.Unlock()
-			return result(ctx)
+			return resultOf(result(ctx))
 		}
 		m.Set(mustParse(t, "a=tcp", "b=tcp"), interval)
 		test(m)
@@ -571,9 +575,9 @@ func TestOneRefusalShowsAnExitButChangesNoTag(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	testutil.Require(t, err)
 	listener.Close()
-	refusal := Check{}.attempt(t.Context(), netip.MustParseAddrPort(listener.Addr().String()))
+	refusal := Check{}.reason(t.Context(), netip.MustParseAddrPort(listener.Addr().String()))
 	for failure, isExit := range map[error]bool{
-		refusal: true, badStatus(502): true, followed{"/up/", badStatus(502)}: true,
+		refusal: true, badStatus(502): true, fmt.Errorf("%w after a redirect", badStatus(502)): true,
 		badStatus(503): false, errors.New("no result after 2s"): false,
 	} {
 		withFixture(t, pass, func(f *fixture) {

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,6 +39,13 @@ func TestOnlyARedirectToTheSamePageIsFollowed(t *testing.T) {
 			http.Redirect(w, r, "/loop", http.StatusFound)
 		case "www.example.com/broken":
 			w.WriteHeader(http.StatusInternalServerError)
+		case "www.example.com/a/relative":
+			w.Header().Set("Location", "relative/")
+			w.WriteHeader(http.StatusFound)
+		case "www.example.com/a/relative/":
+			w.WriteHeader(http.StatusServiceUnavailable)
+		case "www.example.com/missing":
+			w.WriteHeader(http.StatusNotFound)
 		case "www.example.com/crash":
 			panic(http.ErrAbortHandler)
 		case "www.example.com/up", "www.example.com/slash/?a=b":
@@ -49,15 +55,17 @@ func TestOnlyARedirectToTheSamePageIsFollowed(t *testing.T) {
 	})
 	const via = "redirect to https://www.example.com"
 	for path, want := range map[string]string{
-		"/up":        "<nil> after a " + via + "/up",
-		"/slash?a=b": "<nil> after a " + via + "/slash",
-		"/private":   "redirect to /login after a " + via,
-		"/broken":    "status 500 after a " + via,
-		"/crash":     "no HTTP response: ",
-		"/proxy":     via + "/proxy",
-		"/loop":      via + "/loop",
+		"/up":         "",
+		"/slash?a=b":  "",
+		"/private":    "redirect to /login",
+		"/broken":     "untested: status 500 after a " + via,
+		"/a/relative": "status 503 after a " + via,
+		"/missing":    "untested: status 404 after a " + via,
+		"/crash":      "untested: no HTTP response: ",
+		"/proxy":      via + "/proxy",
+		"/loop":       via + "/loop",
 	} {
-		wantReason(t, path, Check{path: path}.attempt(t.Context(), addr), want)
+		wantReason(t, path, Check{path: path}.reason(t.Context(), addr), want)
 	}
 }
 
@@ -77,50 +85,49 @@ func TestRedirectToAnotherPageOrPortCausesNoRequestThere(t *testing.T) {
 	}))
 	defer server.Close()
 	for _, path := range []string{"/port", "/page"} {
-		result := Check{path: path}.attempt(t.Context(), netip.MustParseAddrPort(server.Listener.Addr().String()))
+		result := Check{path: path}.reason(t.Context(), netip.MustParseAddrPort(server.Listener.Addr().String()))
 		wantReason(t, path, result, "redirect to ")
 	}
 	testutil.Want(t, "requests", requests.Load(), 0)
 }
 
-// lateDeadline reports a deadline, but never ends, so only a derived context can time out.
-type lateDeadline struct{ context.Context }
-
-func (lateDeadline) Deadline() (time.Time, bool) { return time.Now().Add(50 * time.Millisecond), true }
-
-func TestHungPageAfterARedirectEndsBeforeTheAttempt(t *testing.T) {
+func TestHungPageAfterARedirectIsAFault(t *testing.T) {
 	addr := redirecting(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	result := Check{path: "/"}.follow(lateDeadline{t.Context()}, []netip.Addr{addr.Addr()}, addr, "https://www.example.com/")
-	wantReason(t, "a hung page", result, "no response in time after a redirect")
-}
-
-func TestFailureAfterARedirectCountsOnceThePathHasWorked(t *testing.T) {
-	after := func(result error) func(context.Context) error {
-		return func(context.Context) error { return followed{"https://a/up", result} }
-	}
-	broken := after(badStatus(500))
-	for name, works := range map[string]func(context.Context) error{
-		"directly": pass, "after the redirect": after(nil), "with a login": after(redirect("/login")),
-	} {
-		withFixture(t, broken, func(f *fixture) {
-			f.attempt(broken, broken, broken)
-			f.want("up", "port_http=80")
-			testutil.Want(t, "the redirect for doctor", f.monitor.Redirects()["http"], "https://a/up")
-			f.attempt(works)
-			testutil.Want(t, "a redirect is reported "+name, len(f.monitor.Redirects()) > 0, strings.Contains(name, "login"))
-			f.attempt(broken, broken, broken)
-			f.want("down: status 500 after a redirect to https://a/up", "down_http=80")
-		})
+	r := Check{path: "/"}.AttemptAt(t.Context(), addr, testutil.HangTimeout, 50*time.Millisecond)
+	if r.Fault() == nil && r.Kind != Slow && r.Kind != Unreachable { // a busy machine may not even connect in time
+		t.Errorf("got %+v", r)
 	}
 }
 
-func TestServerErrorAfterARedirectCountsAgainstAReleaseFromTheStart(t *testing.T) {
-	for status, counts := range map[badStatus]bool{400: false, 403: false, 500: true, 503: true} {
-		broken := func(context.Context) error { return followed{"https://a/up", status} }
-		withFixture(t, broken, func(f *fixture) {
-			f.attempt(broken, broken, broken)
-			f.want("up", "port_http=80")
-			testutil.Want(t, "an exit after "+status.Error(), !f.monitor.Statuses()[0].ExitedAt.IsZero(), counts)
-		})
-	}
+// rejected makes the fixture pass with a redirect, behind which the page has this error.
+type rejected struct{ error }
+
+func TestRejectionAfterARedirectCountsOnceThePathHasWorked(t *testing.T) {
+	missing := func(context.Context) error { return rejected{badStatus(404)} }
+	withFixture(t, missing, func(f *fixture) {
+		f.attempt(missing, missing, missing)
+		f.want("up", "port_http=80")
+		testutil.Want(t, "the redirect for doctor", f.monitor.Redirects()["http"], "https://a/up")
+		f.attempt(pass)
+		testutil.Want(t, "redirects", len(f.monitor.Redirects()), 0)
+		f.attempt(missing, missing, missing)
+		f.want("down: status 404", "down_http=80")
+	})
+}
+
+func TestPageThatLeadsToALoginHasWorked(t *testing.T) {
+	addr := redirecting(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/login", http.StatusFound) })
+	testutil.Want(t, "behind a redirect", Check{path: "/"}.attempt(t.Context(), addr).HasWorked(), true)
+	testutil.Want(t, "a loop", Check{path: "/proxy"}.attempt(t.Context(), addr).HasWorked(), false)
+}
+
+func TestStatus500AfterARedirectOnlyStopsAReleaseUntilThePathHasWorked(t *testing.T) {
+	broken := func(context.Context) error { return rejected{badStatus(500)} }
+	withFixture(t, broken, func(f *fixture) {
+		f.attempt(broken, broken, broken)
+		f.want("up", "port_http=80")
+		testutil.Want(t, "the problem for a release", f.monitor.Statuses()[0].Reason, "status 500")
+		f.attempt(pass, broken, broken, broken)
+		f.want("down: status 500", "down_http=80")
+	})
 }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"time"
 
 	"serf/agent/shared/procgroup"
-	"serf/transport/sockerr"
 )
 
 // The number of results in a row that change the state of a service.
@@ -27,16 +25,15 @@ type Status struct {
 	// Reason is why the service is not up, or why the last attempt has failed although it is.
 	// Otherwise it is empty.
 	Reason string
-	// TimedOut reports that Reason is a timeout. The service may then only be busy.
-	TimedOut bool
+	// MayBeBusy reports that the attempt in Reason was Slow, and that the service is not known to hang.
+	MayBeBusy bool
 	// PassedAt is the start of the last attempt that passed, or the zero time.
 	PassedAt time.Time
 	// FailedAt is the end of the last attempt that failed, and DownAt that of the last one after
 	// which the service was down. Both are zero without such an attempt.
 	FailedAt, DownAt time.Time
-	// ExitedAt is the end of the last attempt that got a refused connection, status 502, or a server
-	// error after a redirect, but after which the service still counted as up. It is zero without
-	// such an attempt.
+	// ExitedAt is the end of the last attempt that was Refused, but after which the service still
+	// counted as up. It is zero without such an attempt.
 	ExitedAt time.Time
 	// Drain is why the service is announced as down whatever its check finds: the value of the tag
 	// drain_NAME, or the reason of the drain of a run. It is empty unless the service is
@@ -79,7 +76,7 @@ func (s Status) result() string {
 	return s.Reason
 }
 
-// service is a check with its state. Monitor.mu guards all fields except busy.
+// service is a check with its state. Monitor.mu guards all fields except the lanes.
 type service struct {
 	check  Check
 	port   uint16 // 0: paused
@@ -93,36 +90,45 @@ type service struct {
 	// hurriedAt is when the service, while up, last failed an attempt that a command had sped up.
 	hurriedAt time.Time
 	// passedWith is the redirect of the last attempt that passed. It is empty if that had none.
-	passedWith redirect
+	passedWith string
 	// hasWorked reports that an attempt has reached the path, and has passed there.
 	hasWorked bool
+	// hangs reports that no attempt has passed for patience, not even a late one.
+	hangs       bool
+	respondedAt time.Time    // the end of the last attempt that passed, however late
+	last        Result       // before resolve
+	late        *lateAttempt // in progress; nil if there is none
 
 	// These are what was logged last.
 	drain      string
 	redirected bool
 	cause      cause
 
-	stop context.CancelFunc // ends the attempts; nil if there are none
-	busy chan struct{}      // holds a value during an attempt
+	stop          context.CancelFunc // ends the attempts; nil if there are none
+	busy, patient lane
 }
+
+// lane holds a value during an attempt.
+type lane chan struct{}
 
 // newService returns a service that stays announced until its first result.
 func newService(c Check) *service {
-	return &service{check: c, key: c.keys().PortKey(), status: Status{Name: c.name, Reason: noResult}, busy: make(chan struct{}, 1)}
+	return &service{check: c, key: c.keys().PortKey(), status: Status{Name: c.name, Reason: noResult}, busy: make(lane, 1), patient: make(lane, 1)}
 }
 
 // halt ends the attempts.
 func (s *service) halt() {
 	if s.stop != nil {
 		s.stop()
-		s.stop = nil
+		s.stop, s.late = nil, nil
 	}
 }
 
 // reset makes the next result count immediately. The announced tag stays until then.
 func (s *service) reset() {
 	s.halt()
-	s.settled, s.against, s.redirected, s.hasWorked = false, 0, false, false
+	s.settled, s.against, s.redirected, s.hasWorked, s.hangs = false, 0, false, false, false
+	s.last = Result{}
 	s.status = Status{Name: s.check.name, Reason: noResult}
 }
 
@@ -144,13 +150,13 @@ func (s *service) follow(tags map[string]string) (paused bool) {
 //
 // One slow response must not take a server out of the load balancer, so the state changes only
 // after failuresToDown failures or passesToUp passes in a row.
-func (s *service) record(start time.Time, failure error) (changed bool) {
-	passed := failure == nil
+func (s *service) record(start time.Time, r Result) (changed bool) {
+	passed := r.Kind == Passed
 	needed, key := passesToUp, s.check.keys().PortKey()
 	if passed {
 		s.status.PassedAt = start
 	} else {
-		s.status.Reason, s.status.TimedOut = failure.Error(), errors.Is(failure, errTimeout)
+		s.status.Reason, s.status.MayBeBusy = r.Err.Error(), r.Kind == Slow && !s.hangs
 		needed, key = failuresToDown, s.check.keys().DownKey()
 	}
 
@@ -173,56 +179,57 @@ func (s *service) record(start time.Time, failure error) (changed bool) {
 		s.status.DownAt = time.Now()
 	}
 	// With RestartSec=2, a service that has crashed usually fails only one attempt.
-	if s.status.Up && showsExit(failure) {
+	if s.status.Up && r.Kind == Refused {
 		s.status.ExitedAt = time.Now()
 	}
 	if passed && s.status.Up {
-		s.status.Reason, s.status.TimedOut, s.held = "", false, nil
+		s.status.Reason, s.status.MayBeBusy, s.held = "", false, nil
+	}
+	if r.hasServerError() {
+		// If the agent has restarted in an outage, a broken fix must still not be committed.
+		s.status.ExitedAt, s.status.Reason = time.Now(), r.doubt.Error()
 	}
 	return changed
 }
 
-// showsExit reports whether a failure means that the service is not running. A web server on the
-// same host reports that with status 502.
-func showsExit(failure error) bool {
-	return sockerr.Refused(failure) || errors.Is(failure, badStatus(http.StatusBadGateway))
-}
-
-// errTimeout is the failure of an attempt that has reached its time limit.
-var errTimeout = errors.New("no result")
-
 // attemptFunc is the type of Check.attempt.
-type attemptFunc func(Check, context.Context, netip.AddrPort) error
+type attemptFunc func(Check, context.Context, netip.AddrPort) Result
 
-// within returns the result of attempt, or an error after the timeout. It does not wait for a
+// within returns the result of attempt, or Slow after the timeout. It does not wait for a
 // program that cannot be killed, as under sudo or on a hung file system, and starts no attempt
 // until that has exited. The time that an earlier program has to exit is not part of the timeout.
 //
 // The service counts as down meanwhile. Processes that a program leaves behind are killed after
 // every attempt, unless they were started through su.
-func (s *service) within(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
+//
+// isPrompt reports that attempt is a request, which ends with its context.
+func (l lane) within(ctx context.Context, timeout time.Duration, isPrompt bool, attempt func(context.Context) Result) Result {
 	select {
-	case s.busy <- struct{}{}:
+	case l <- struct{}{}:
 	case <-time.After(max(timeout, procgroup.EndTimeout)):
-		return errors.New("processes from an earlier attempt are still running")
+		return resultOf(errors.New("processes from an earlier attempt are still running"))
 	case <-ctx.Done():
-		return ctx.Err()
+		return resultOf(ctx.Err())
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	result := make(chan error, 1)
+	result := make(chan Result, 1)
 	go func() {
 		result <- attempt(ctx)
-		<-s.busy
+		<-l
 	}()
-	select {
-	case err := <-result:
-		// An error after the deadline, such as "signal: terminated", is only an effect of the
-		// timeout.
-		if deadline, _ := ctx.Deadline(); err == nil || time.Now().Before(deadline) {
-			return err
-		}
-	case <-ctx.Done():
+	abandoned := ctx.Done()
+	if isPrompt {
+		abandoned = nil
 	}
-	return fmt.Errorf("%w after %v", errTimeout, timeout)
+	select {
+	case r := <-result:
+		// A failure after the deadline, such as "signal: terminated", is only an effect of the
+		// timeout. On its own host, a connection times out only if the listen queue is full.
+		if r.Kind == Passed || !hasExpired(ctx) {
+			return r
+		}
+	case <-abandoned:
+	}
+	return resultOf(fmt.Errorf("%w after %v", errTimeout, timeout))
 }

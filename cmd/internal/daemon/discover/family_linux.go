@@ -1,14 +1,14 @@
 package discover
 
 import (
-	"errors"
 	"net"
-	"net/netip"
 	"os"
-	"slices"
 
 	"golang.org/x/sys/unix"
 )
+
+// bindsToGroup reports that a socket of bind gets only multicast packets, which no router forwards.
+const bindsToGroup = true
 
 // bind opens a socket on the address of the group. Package net would bind it to all addresses, and
 // the system gives each unicast packet to only one socket of the port: other programs, such as
@@ -44,34 +44,4 @@ func (f family) bind(on *net.Interface) (*net.UDPConn, error) {
 		return nil, err
 	}
 	return c.(*net.UDPConn), nil
-}
-
-// listenUnicast opens a socket on an address of the interface and the port of multicast DNS. It
-// returns nil if that fails, as it does if a program such as Avahi has the port. That program would
-// lose its unicast packets otherwise.
-func (f family) listenUnicast(on *net.Interface) *net.UDPConn {
-	addrs := interfaceAddrs(*on)
-	i := slices.IndexFunc(addrs, func(ip netip.Addr) bool { return ip.Is4() == f.group.Addr().Is4() })
-	if i < 0 {
-		return nil
-	}
-	c, err := net.ListenUDP(f.network, net.UDPAddrFromAddrPort(netip.AddrPortFrom(addrs[i].WithZone(on.Name), port)))
-	if err != nil {
-		return nil
-	}
-	// Set after the bind, this option only lets such a program start while the socket is open.
-	if errors.Join(allowReuse(c), f.sendOn(c, on)) != nil {
-		_ = c.Close()
-		return nil
-	}
-	return c
-}
-
-func allowReuse(c *net.UDPConn) error {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return err
-	}
-	controlErr := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1) })
-	return errors.Join(controlErr, err)
 }

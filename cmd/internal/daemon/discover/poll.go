@@ -60,7 +60,7 @@ func (d *Discovery) poll(m *joinHistory) int {
 	}
 	r := newPollState(d, m)
 	r.receive(querySockets)
-	if !r.hasOtherHost && d.ctx.Err() == nil && r.mayAskFromPort() {
+	if bindsToGroup && !r.hasOtherHost && d.ctx.Err() == nil && r.mayAskFromPort() {
 		// A firewall may open only the port of multicast DNS. It then drops the responses to any
 		// other port, because they do not come from the address to which the query was sent.
 		r.receive(d.sendQueriesFromPort())
@@ -145,10 +145,6 @@ func (d *Discovery) sendQueriesFromPort() (sockets []querySocket) {
 				continue
 			}
 			sockets = append(sockets, querySocket{family: l.family, conn: sender, isShared: true})
-			// HashiCorp Serf responds by unicast even to this port.
-			if direct := l.family.listenUnicast(&interfaces[i]); direct != nil {
-				sockets, sender = append(sockets, querySocket{family: l.family, conn: direct, isShared: true}), direct
-			}
 			_, _ = sender.WriteToUDPAddrPort(text, l.family.group) // the next poll asks again
 		}
 	}

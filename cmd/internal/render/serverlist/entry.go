@@ -14,6 +14,8 @@ const failuresToDown, passesToUp = 3, 2
 // checks take a server out, as they would in its own agent.
 const doubtUnanswered = "the agent may be cut off"
 
+const doubtFailed = "the member has failed"
+
 // claim is what the tags of a member say about a service.
 type claim string
 

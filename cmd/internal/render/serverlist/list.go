@@ -274,7 +274,7 @@ func doubtAbout(m Member) string {
 	case m.hasLeft():
 		return "the member has left"
 	}
-	return "the member has failed"
+	return doubtFailed
 }
 
 // observeAbsence updates an entry whose member is not in the view.

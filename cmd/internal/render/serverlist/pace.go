@@ -93,6 +93,12 @@ func (l *List) RecordTime(now time.Time, name string, addr netip.AddrPort, took 
 	l.pace.note(now, wait)
 }
 
+// MayBeDead reports whether the member of a server in [Result.Time] is suspect or has failed.
+func (l *List) MayBeDead(name string) bool {
+	e := l.Known[name]
+	return e != nil && (e.isSuspect || e.doubt == doubtFailed)
+}
+
 // quickest returns the shortest wait among the timed servers that have responded. Servers that hang
 // together are no excuse for each other.
 func (l *List) quickest(now time.Time) (wait time.Duration, exists bool) {

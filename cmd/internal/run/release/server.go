@@ -21,7 +21,7 @@ type Host struct {
 	Check Check
 	// Announced reports that the member announces the service as up.
 	Announced bool
-	// MayBeBusy reports that the check times out. A load balancer keeps such a server in a traffic
+	// MayBeBusy reports that the check times out, but not that it hangs. A load balancer keeps such a server in a traffic
 	// peak, and its queue can outlast the drain.
 	MayBeBusy   bool
 	Maintenance bool
@@ -110,6 +110,7 @@ type Server struct {
 	restoredIn   Stamp // see Status
 
 	failedCheck                           bool   // see Status
+	wasBusy                               bool   // before the last script, which was that of a release
 	wantedWasDown                         bool   // here, before an install; see noteSuccess
 	rollback, failedVersion, servedDuring string // see Status
 
@@ -141,8 +142,11 @@ func (s *Server) Observe(now time.Time, h Host) {
 	if h.MayBeBusy || s.host.MayBeBusy {
 		s.busyAt = now
 	}
-	s.uptime.observe(now, h.Check)
 	s.host = h
+	if s.isStillBusy() {
+		s.uptime.excusedAt = h.Check.DownAt
+	}
+	s.uptime.observe(now, h.Check)
 	if h.Maintenance {
 		// The operator may stop the service, and repair what has made installs fail.
 		s.settledAt, s.state.CutOff = now, 0
@@ -279,7 +283,7 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 		RecordError: s.catchUp.obstacle(now), LastError: s.lastError,
 		Failed: s.peers.failed[:min(len(s.peers.failed), namesMax)], Reserves: s.peers.reserves[:min(len(s.peers.reserves), namesMax)],
 		HasLeases: true, History: s.state.History(), Running: s.running(now), Rollback: s.rollback,
-		LacksHistory: s.state.LacksHistory, Starting: s.uptime.isStarting(), Unsteady: s.isUnsteady(now),
+		LacksHistory: s.state.LacksHistory, Starting: s.uptime.isStarting() || s.isStillBusy(), Unsteady: s.isUnsteady(now),
 		Stopped: s.commands.stopped, StoppedBy: s.commands.stoppedBy,
 		CommitsEarly: true, Leased: s.state.Leased, LeaseLeft: s.leaseLeft(now), ServedDuring: s.servedDuring,
 		FailedVersion: s.failedVersion, FailedCheck: s.failedCheck, FailedOn: s.peers.failedOn, RestoredIn: s.restoredIn,
@@ -305,6 +309,13 @@ func (s *Server) hasLapsed() bool {
 	isCommitted := s.state.Version == s.state.wanted() || s.state.Version == s.rollback
 	hasExited := s.host.Check.ExitedAt.After(s.settledAt)
 	return s.uptime.wasDownSince(s.settledAt) || (hasExited && !isCommitted)
+}
+
+// isStillBusy reports timeouts that say nothing against an uncommitted version, because the previous
+// one had them too. The fix for an overload passes its trial, and then also gets the requests of the
+// next server that installs. The command waits for such a server as for one that is starting.
+func (s *Server) isStillBusy() bool {
+	return s.wasBusy && s.host.MayBeBusy && s.state.Version != s.state.wanted()
 }
 
 // isUnsteady reports whether the installed version has been down lately. One that crashes in a loop

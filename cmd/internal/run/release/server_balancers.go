@@ -131,10 +131,15 @@ func (s *Server) awaitReadiness(now time.Time) {
 // awaitDrain lets the job go on when -drain has passed since the last confirmation.
 func (s *Server) awaitDrain(now time.Time) {
 	j, c := s.job, &s.job.balancers
+	if j.mayBeBusy && !j.hasRun && !s.host.MayBeBusy && s.host.Check.failsSince(time.Time{}) {
+		// It has turned out to hang, so its fix needs neither a load balancer nor a revert.
+		j.wasDown, j.skipsRevert = true, true
+	}
+	// A rollback from a version that hangs must not wait.
+	isUrgent := s.goesBack() && !j.isReverting && j.kind != undoing
+	mayHaveQueue := now.Sub(s.busyAt) < j.release.Drain && now.Sub(j.since) < max(j.release.Drain, queueTimeMax) && !isUrgent
 	if !s.needsBalancers() {
 		c.round = nil
-		// The way back from a version that hangs must not wait.
-		mayHaveQueue := now.Sub(s.busyAt) < j.release.Drain && now.Sub(j.since) < max(j.release.Drain, queueTimeMax) && !s.goesBack()
 		if now.Sub(s.announcedAt) >= j.release.Drain && now.Sub(c.confirmedAt) >= j.release.Drain && !mayHaveQueue {
 			j.enter(now, storing)
 		}
@@ -143,7 +148,7 @@ func (s *Server) awaitDrain(now time.Time) {
 	// After the drain, the server asks again: a load balancer that has lost its agent meanwhile
 	// lists each server that passes its check.
 	isRepeat := !c.confirmedAt.IsZero()
-	if c.round == nil && isRepeat && now.Sub(c.confirmedAt) < j.release.Drain {
+	if c.round == nil && isRepeat && (now.Sub(c.confirmedAt) < j.release.Drain || mayHaveQueue) {
 		return
 	}
 	if c.round == nil {

@@ -34,13 +34,14 @@ const steadyTime = 2 * time.Minute
 type uptime struct {
 	firstUpAt time.Time // zero before that
 	downAt    time.Time // as in Check, after firstUpAt
+	excusedAt time.Time // see Server.isStillBusy
 }
 
 func (u *uptime) observe(now time.Time, c Check) {
 	if c.Up {
 		u.firstUpAt = cmp.Or(u.firstUpAt, now)
 	}
-	if !u.isStarting() && c.DownAt.After(u.firstUpAt) {
+	if !u.isStarting() && c.DownAt.After(u.firstUpAt) && c.DownAt.After(u.excusedAt) {
 		u.downAt = c.DownAt
 	}
 }

@@ -119,9 +119,14 @@ func (s *Server) askForTurn(now time.Time, j *job) {
 	s.job = j
 	// In a traffic peak, all servers are down and yet get requests. They take turns, but need no
 	// server that serves, because all of them may be hung instead.
-	j.mayBeBusy = !j.isMarked && !s.state.Held && s.host.MayBeBusy && j.kind == releasing && !s.goesBack()
+	j.mayBeBusy = !j.isMarked && s.isBusy(j)
 	j.isMarked = j.isMarked || j.mayBeBusy
 	s.checkBalancers(now)
+}
+
+// isBusy reports whether j must treat the server as one that works, although its check times out.
+func (s *Server) isBusy(j *job) bool {
+	return s.host.MayBeBusy && !s.state.Held && j.kind == releasing && !s.goesBack()
 }
 
 // awaitTurn lets the job drain, ends it, or waits for more replies.
@@ -156,8 +161,9 @@ func (s *Server) awaitTurn(now time.Time) {
 	case objection != "":
 		s.giveUp(now, Result{Outcome: Busy, Detail: objection})
 	case j.isMarked && others.serving >= plan.MinUp, (!j.isMarked || j.mayBeBusy) && isOut:
-		j.wasDown, s.catchUp.waitsFor, s.turnWait.why = isOut, "", ""
-		j.skipsRevert = j.kind == releasing && (isOut || s.seemsDeadHere(others))
+		// A busy server works and gets requests, so it drains, reverts and is undone like any other.
+		j.wasDown, s.catchUp.waitsFor, s.turnWait.why = isOut && !s.isBusy(j), "", ""
+		j.skipsRevert = j.kind == releasing && (j.wasDown || s.seemsDeadHere(others))
 		j.enter(now, draining)
 	case j.mayBeBusy && own == Checking && !isOverdue:
 		// The next result of its check is late, like the last one.

@@ -1,0 +1,56 @@
+package check
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"serf/cmd/internal/run/release"
+	"serf/sim/testutil"
+)
+
+// after returns an attempt that has its result after d.
+func after(d time.Duration, result func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if !sleep(ctx, d) {
+			return ctx.Err()
+		}
+		return result(ctx)
+	}
+}
+
+func TestOnlyALatePassMeansBusy(t *testing.T) {
+	for _, check := range []string{"http=tcp", "http=exec:true"} {
+		for name, result := range map[string]func(context.Context) error{
+			"busy": after(20*time.Second, pass), "late error": after(5*time.Second, fail), "hang": hang,
+		} {
+			withFixture(t, pass, func(f *fixture) {
+				f.monitor.Set(mustParse(t, check), DefaultInterval)
+				f.monitor.Announce("http", release.Announcement{Version: "v1", Watched: true})
+				f.Pass(DefaultInterval)
+				f.setResult(result)
+				f.Pass(45 * time.Second)
+				testutil.Want(t, check+", "+name, f.monitor.Statuses()[0].MayBeBusy, name == "busy")
+			})
+		}
+	}
+}
+
+func TestProgramNeverRunsTwiceAndOutlastsItsLimitOnlyForARelease(t *testing.T) {
+	var running atomic.Int64
+	stuck := func(ctx context.Context) error {
+		testutil.Want(t, "programs", running.Add(1), 1)
+		defer running.Add(-1)
+		return hang(ctx)
+	}
+	withFixture(t, pass, func(f *fixture) {
+		f.monitor.Set(mustParse(t, "http=exec:true"), DefaultInterval)
+		f.monitor.Announce("http", release.Announcement{Version: "v1"})
+		f.attempt(pass, stuck, stuck, stuck, stuck, stuck, pass, pass, pass)
+		testutil.Want(t, "up", f.monitor.Statuses()[0].Up, true)
+		f.monitor.Announce("http", release.Announcement{Version: "v1", Watched: true})
+		f.setResult(stuck)
+		f.Pass(time.Minute)
+	})
+}
