@@ -83,12 +83,32 @@ func (c Config) advertisedAddr(bound netip.AddrPort) (netip.AddrPort, error) {
 		// A program advertises what it binds. Members that send to 0.0.0.0 reach their own host.
 		chosen = anyHostAddr(bound)
 	default:
-		chosen, err = transport.AdvertiseAddr(bound)
+		if chosen, err = transport.AdvertiseAddr(bound); err == nil && bound.Addr().IsUnspecified() {
+			chosen = netip.AddrPortFrom(c.keepPublic(chosen.Addr()), chosen.Port())
+		}
 	}
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
 	return netip.AddrPortFrom(chosenForm(bound, chosen).Addr(), port), nil
+}
+
+// keepPublic returns the address of the previous run in place of a private one, if all members had
+// public addresses and the host still has its own. A VPN or Docker has been installed since. In any
+// other case a restart must still repair a choice from before the network was up.
+func (c Config) keepPublic(best netip.Addr) netip.Addr {
+	if c.SnapshotPath == "" || !transport.IsPrivate(best) {
+		return best
+	}
+	own, others := snapfile.PreviousAddrs(c.SnapshotPath, c.RejoinAfterLeave)
+	if len(others) == 0 || !own.IsGlobalUnicast() || own.Is4() != best.Is4() || slices.ContainsFunc(append(others, own), transport.IsPrivate) {
+		return best
+	}
+	list, _ := hostaddr.Read()
+	if _, err := list.InNetwork(netip.PrefixFrom(own, own.BitLen())); err != nil {
+		return best
+	}
+	return own
 }
 
 // anyHostAddr is like transport.AdvertiseAddr, but cannot fail. Members of one host can reach each

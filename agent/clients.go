@@ -45,6 +45,11 @@ func (c ForClients) Query(ctx context.Context, p QueryParams) (*Query, error) {
 	return a.sendQuery(ctx, p)
 }
 
+// UpdateTags is like [Agent.UpdateTags], but the snapshot keeps the drains in set.
+func (c ForClients) UpdateTags(ctx context.Context, set map[string]string, remove []string) error {
+	return c.Agent.updateTags(ctx, set, remove, set)
+}
+
 // InstallKey is [Agent.InstallKey] with the options of a client's request.
 func (c ForClients) InstallKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
 	return c.Agent.changeKeys(ctx, "key installation", key, "", (*membership.Cluster).InstallKey, o)

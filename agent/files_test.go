@@ -65,7 +65,7 @@ func TestCanceledTagChangeIsWritten(t *testing.T) {
 		a := w.start(1, func(c *Config) { c.TagsFile = path })
 		ctx, cancel := context.WithCancel(t.Context())
 		returned := make(chan struct{})
-		err := a.changeTags(ctx, func(map[string]string) map[string]string {
+		err := a.changeTags(ctx, nil, func(map[string]string) map[string]string {
 			cancel()
 			<-returned
 			return map[string]string{"role": "web"}

@@ -173,10 +173,10 @@ func TestKeyResultsNameTheSameAbsentMembersOnEveryHost(t *testing.T) {
 			w.Crash(i)
 			w.restart(i)
 		}
-		check("when only snapshots know n3", []string{"n3"}, nil)
+		check("when only snapshots know n3", []string{"n3"}, []string{"n4"})
 		testutil.Require(t, w.Agents[5].ForceLeave(t.Context(), "n3", false))
 		w.Pass(5 * time.Second)
-		check("after a forced leave", nil, nil)
+		check("after a forced leave", nil, []string{"n3", "n4"})
 	})
 }
 
@@ -186,6 +186,9 @@ func TestAbsentMembersThatDoNotFitAreCounted(t *testing.T) {
 		w := agenttest.Cluster(t, 2+absent, func(i int, c *agent.Config) {
 			withKeys(c, 1)
 			c.Cluster.Swim.Name = fmt.Sprintf("%0200d", i)
+			if i == 2+absent { // it takes over no member that failed before its start
+				c.Cluster.ReconnectTimeout = time.Minute
+			}
 		})
 		for i := range absent {
 			w.Crash(2 + i)

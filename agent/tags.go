@@ -37,6 +37,7 @@ type tags struct {
 	file     file.Writer                       // Path is empty without a tags file
 	filter   TagFilter                         // nil: none
 	stored   atomic.Pointer[map[string]string] // before the filter; content of file
+	drains   map[string]string                 // see recordDrains
 }
 
 // open returns the tags to announce at the start.
@@ -49,7 +50,7 @@ func (t *tags) open(cfg *Config) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	tags = maps.Clone(tags)
+	tags = t.restoreDrains(maps.Clone(tags), cfg.Cluster.Recovered)
 	t.stored.Store(&tags)
 	if t.protocol >= membership.ProtocolWithTags && cfg.TagFilter != nil {
 		t.filter = cfg.TagFilter
@@ -123,12 +124,16 @@ func (a *Agent) SetTags(ctx context.Context, tags map[string]string) error {
 		return err
 	}
 	tags = maps.Clone(tags)
-	return a.changeTags(ctx, func(map[string]string) map[string]string { return tags })
+	return a.changeTags(ctx, nil, func(map[string]string) map[string]string { return tags })
 }
 
 // UpdateTags deletes the tags in remove, then sets those in set. It returns when the change has
 // been broadcast. If the tags are too large, it returns [ErrTagsTooLong] and changes nothing.
 func (a *Agent) UpdateTags(ctx context.Context, set map[string]string, remove []string) error {
+	return a.updateTags(ctx, set, remove, nil)
+}
+
+func (a *Agent) updateTags(ctx context.Context, set map[string]string, remove []string, byClient map[string]string) error {
 	if err := a.tags.check(set); err != nil {
 		return err
 	}
@@ -138,7 +143,7 @@ func (a *Agent) UpdateTags(ctx context.Context, set map[string]string, remove []
 		}
 	}
 	set, remove = maps.Clone(set), slices.Clone(remove)
-	return a.changeTags(ctx, func(tags map[string]string) map[string]string {
+	return a.changeTags(ctx, maps.Clone(byClient), func(tags map[string]string) map[string]string {
 		for _, name := range remove {
 			delete(tags, name)
 		}
@@ -164,7 +169,7 @@ func (a *Agent) derivedOnly(names []string) map[string]string {
 
 // changeTags replaces the tags with the result of change, and waits for the broadcast and the tags
 // file. If the caller gives up, the change may still be applied and written.
-func (a *Agent) changeTags(ctx context.Context, change func(tags map[string]string) map[string]string) error {
+func (a *Agent) changeTags(ctx context.Context, byClient map[string]string, change func(tags map[string]string) map[string]string) error {
 	written := make(chan *file.Write, 1)
 	_, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
 		t := &l.agent.tags
@@ -172,6 +177,7 @@ func (a *Agent) changeTags(ctx context.Context, change func(tags map[string]stri
 		if err := t.announce(l, now, tok, tags); err != nil {
 			return err
 		}
+		a.recordDrains(byClient)
 		if t.file.Path != "" {
 			written <- t.file.Update()
 		}

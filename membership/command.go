@@ -57,6 +57,7 @@ func (c *Cluster) Leave(now time.Time, token Token) error {
 		c.env.Done(Done{Token: token})
 		return nil
 	}
+	c.recorder.RecordTags(c.env.At(now))
 	c.recorder.Record(snapshot.Record{Kind: snapshot.RecordLeave})
 	if c.joins.IsDialing() || c.reconnect.HasCandidates() {
 		// If the member leaves before its first contact, its events are reported as lost.
@@ -102,7 +103,6 @@ func (c *Cluster) ForceLeave(now time.Time, token Token, node string, prune bool
 	// Count before the intent is applied: in a cluster of two, the other member must receive it to
 	// refute it.
 	others := c.table.OthersAlive(true)
-	c.reconnect.AbandonLost(node)
 	// This only fails if too many intents are stored.
 	c.table.OnLeaveIntent(c.env.At(now), m.LTime, m.Node, m.Prune)
 	c.repair.NoteIntent(m.LTime)
@@ -204,6 +204,7 @@ func (c *Cluster) Shutdown(now time.Time) {
 	// A program that gets the query "stop" may shut down while its response is still delayed.
 	c.gossip.Stop(now)
 	c.drainSwim(now)
+	c.recorder.RecordTags(c.env.At(now))
 	c.recorder.RecordClock(c.table.LamportClock())
 	c.env.SetState(StateShutdown)
 }

@@ -22,9 +22,9 @@ func (c *Cluster) HandleDeadline(now time.Time) {
 	at := c.env.At(now)
 	if c.due <= at {
 		c.env.MarkChanged()
-		c.inOwnTimers = true
+		c.copiesPackets = true
 		c.fireOwnTimers(now)
-		c.inOwnTimers = false
+		c.copiesPackets = false
 	}
 	if c.nextSwimDeadline() <= at {
 		for m := c.gossip.Flush(now); m != nil; m = c.gossip.Flush(now) {
@@ -98,9 +98,7 @@ func (c *Cluster) fireRepair(now time.Time) {
 func (c *Cluster) fireCommands(now time.Time) { c.commands.Fire(c.env.At(now)) }
 
 func (c *Cluster) fireRecorder(now time.Time) {
-	if c.recorder.Deadline() <= c.env.At(now) {
-		c.recorder.RecordClock(c.table.LamportClock())
-	}
+	c.recorder.Fire(c.env.At(now), c.table.LamportClock())
 }
 
 // mergeComparison merges the reply to a comparison of ranges.

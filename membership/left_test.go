@@ -127,7 +127,10 @@ func TestSnapshotDropsMembersBeyondTheLostOnes(t *testing.T) {
 	r := snap.Recovered()
 	w := newWorld(t, 8, 1, withLANAndSnapshot, func(c *Config) { c.Recovered = &r })
 	h := w.hosts[0]
-	h.reconnect.AbandonLeft(left)
+	for _, name := range left {
+		h.table.OnLeaveIntent(0, 5, name, true)
+	}
+	h.endInput(w.now)
 	h.drain()
 	h.save(snap)
 	if h.Stats().Lost != 0 || snap.Len() != 1 {

@@ -1,6 +1,9 @@
 package membership
 
 import (
+	"slices"
+	"strings"
+
 	"serf/membership/internal/env"
 	"serf/membership/internal/roster"
 	"serf/swim"
@@ -30,8 +33,23 @@ type View struct {
 	Local *Member
 	// Members holds the members in all statuses, including the local one, sorted by name.
 	Members []*Member
+	// Remembered holds the members that have been absent since the start, sorted by name. A peer
+	// or the snapshot has named them. They are failed or left, and not in Members. They cause no
+	// events until they return. Tags is nil if they are unknown. It is empty before the first join.
+	Remembered []*Member
 	// State is the state of the local member.
 	State LocalState
+
+	known []*Member // nil without remembered members
+}
+
+// Known returns Members and Remembered, sorted by name. Use it to find out whether a job has reached
+// all hosts: a restart of the local member does not change the answer. It must not be modified.
+func (v *View) Known() []*Member {
+	if v.known == nil {
+		return v.Members
+	}
+	return v.known
 }
 
 // View returns the current members. It returns the same pointer as before if nothing has changed.
@@ -41,10 +59,24 @@ func (c *Cluster) View() *View {
 			Generation: generation,
 			Local:      c.table.Member(c.env.Name()),
 			Members:    c.table.List(),
+			Remembered: c.table.Remembered(),
 			State:      c.env.State(),
+		}
+		if v := c.view; len(v.Remembered) > 0 {
+			v.known = mergeByName(v.Members, v.Remembered)
 		}
 	}
 	return c.view
+}
+
+// mergeByName merges two sorted lists.
+func mergeByName(many, few []*Member) []*Member {
+	merged := make([]*Member, 0, len(many)+len(few))
+	for _, m := range few {
+		i, _ := slices.BinarySearchFunc(many, m.Name, func(m *Member, name string) int { return strings.Compare(m.Name, name) })
+		merged, many = append(append(merged, many[:i]...), m), many[i:]
+	}
+	return append(merged, many...)
 }
 
 // DetectorView returns an immutable snapshot of the failure detector's member table.

@@ -1,6 +1,10 @@
 package sim
 
-import "serf/membership"
+import (
+	"time"
+
+	"serf/membership"
+)
 
 // Startup holds the settings that determine how an agent returns to its cluster.
 type Startup struct {
@@ -37,5 +41,8 @@ func (h *host) applyStartup(c *membership.Config) {
 	}
 	if s.Snapshot {
 		c.SnapshotEnabled, c.Recovered = true, h.disk.open()
+		if c.Recovered != nil {
+			c.Recovered.KnownAt = time.Unix(0, h.disk.since+int64(h.skew))
+		}
 	}
 }

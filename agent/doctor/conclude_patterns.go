@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -33,6 +34,9 @@ func (e *evidence) together(peers []*peer, ago func(*peer) time.Duration) (group
 func (p *peer) sinceFailure() time.Duration { return p.failedFor }
 func (p *peer) isAlive() bool               { return p.status == eventbus.StatusAlive }
 func (p *peer) isFailed() bool              { return p.status == eventbus.StatusFailed }
+
+// hasFailedAtKnownTime is false for a member that failed before this agent started.
+func (p *peer) hasFailedAtKnownTime() bool { return p.isFailed() && p.failedFor < math.MaxInt64 }
 
 // downFor returns for how long a member has been failed, which is 0 if it is not.
 func (p *peer) downFor() time.Duration {
@@ -91,7 +95,7 @@ func (e *evidence) shared(group []*peer) (text string) {
 	if len(traits) > 0 {
 		text = "; they share " + shorten(traits)
 	}
-	if failed := filter(group, (*peer).isFailed); len(failed) > 1 && len(e.together(failed, (*peer).downFor)) == 1 {
+	if failed := filter(group, (*peer).hasFailedAtKnownTime); len(failed) > 1 && len(e.together(failed, (*peer).downFor)) == 1 {
 		span, age := lastFailures(failed)
 		text += fmt.Sprintf("; %d of them failed within %v, the last %v ago", len(failed), span, age)
 	}

@@ -62,7 +62,6 @@ func (c *conclusion) peers() {
 	if len(failed) > 0 {
 		c.addShared(failed, finding{id: "peer", result: Warn, text: "listed as failed, and not tested", remedy: "to test one: serf doctor NAME"}, 0)
 	}
-	c.lostMembers()
 	c.namedMember(healthy)
 	if untested := filter(healthy, func(p *peer) bool { return p.newFlow.sent == 0 }); len(untested) > 0 {
 		c.skip("udp", "%s: not tested whether a firewall allows only UDP replies", listMembers(untested))
@@ -80,32 +79,6 @@ func (c *conclusion) peers() {
 	case len(c.untested) > 0:
 		c.skip("peer", "%s not tested; to test one: serf doctor NAME", count(len(c.untested), "other member"))
 	}
-}
-
-// lostMembers reports the members that only the snapshot knows. With a doubtful view, checkView
-// names them.
-func (c *conclusion) lostMembers() {
-	var lost []*peer
-	for _, name := range c.local.Lost {
-		lost = append(lost, &peer{name: name})
-	}
-	lost = filter(lost, func(p *peer) bool { return !c.local.doubtful || c.isNamed(p) })
-	if len(lost) == 0 {
-		return
-	}
-	check := Check{ID: "peer", Result: Warn,
-		Text: listMembers(lost) + ": in this agent's snapshot, but not reached since the agent started; this blocks key rotation",
-		Remedy: "check that the host is up and connected, and start the agent there; " +
-			"if it is already running, one side may have missed a rotation: run serf doctor there, and " + comparePrimary + "; "}
-	if len(lost) == 1 {
-		check.Remedy += "if the member is gone for good: " + forceLeave(lost[0].name, nil)
-	} else {
-		check.Remedy += "serf info lists them as lost_names; remove only those that are gone for good: serf force-leave NAME"
-	}
-	if slices.ContainsFunc(lost, c.isNamed) {
-		check.Result = Fail
-	}
-	c.addFor(lost, check)
 }
 
 // hasOtherLabel reports whether this agent drops the packets of p because of their label, and the

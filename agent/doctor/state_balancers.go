@@ -15,7 +15,7 @@ func (r *run) checkBalancers() {
 	if view.Quality != agent.ViewJoined {
 		return // the servers may still reach a member that this agent lists as failed
 	}
-	for _, m := range view.Members {
+	for _, m := range view.Known() {
 		if m.Status != agent.StatusFailed && m.Status != agent.StatusLeft {
 			continue
 		}

@@ -68,12 +68,6 @@ func (d *Doctor) membersVerdict() verdict.Verdict {
 	}
 	var checks []Check
 	r := &run{Config: d.cfg, started: now, access: d.cfg.Agent.ForDoctor(), collected: &checks}
-	if view.Quality == agent.ViewJoined {
-		for _, name := range r.access.Facts().Lost {
-			checks = append(checks, Check{ID: "peer", Result: Warn, Member: name,
-				Text: quote(name) + " has not been reached since this agent started"})
-		}
-	}
 	r.checkServicesOf(view.Members, c.affected)
 	r.checkBalancers()
 	checks = append(checks, r.returnedMembers(view.Members)...)

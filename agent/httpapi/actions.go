@@ -110,7 +110,7 @@ func (s *Server) forceLeave(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	name, now := r.PathValue("name"), s.history.compare()
-	if _, err := now.find(name); err != nil && !slices.Contains(now.Missing, name) && !s.isLost(name) {
+	if _, err := now.find(name); err != nil && !slices.Contains(now.Missing, name) {
 		return err
 	}
 	if err := s.cfg.Backend.ForceLeave(r.Context(), name, prune); err != nil {
@@ -119,12 +119,6 @@ func (s *Server) forceLeave(w http.ResponseWriter, r *http.Request) error {
 	s.log(r, "force-leave of %q", name)
 	w.WriteHeader(http.StatusNoContent)
 	return nil
-}
-
-// isLost reports whether name is a member that only the snapshot knows.
-func (s *Server) isLost(name string) bool {
-	list := s.cfg.Backend.Stats()["serf"]["lost_names"]
-	return strings.Contains(", "+list+", ", ", "+journal.QuoteUnprintable(name)+", ")
 }
 
 func (s *Server) tags(w http.ResponseWriter, _ *http.Request) error {

@@ -79,7 +79,7 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request) error {
 // reportKeys sends the result of a key operation that has returned err.
 func (s *Server) reportKeys(w http.ResponseWriter, result *agent.KeyResult, keys []keyJSON, err error) error {
 	failed := slices.Clone(result.Failed)
-	for _, m := range s.cfg.Agent.View().Members { // a rejected change has no names
+	for _, m := range s.cfg.Agent.View().Known() { // a rejected change has no names
 		if m.Status == eventbus.StatusFailed {
 			failed = append(failed, m.Name)
 		}

@@ -122,7 +122,7 @@ func (f memberFilter) apply(ctx context.Context, from snapshot) ([]*entry, error
 	if err != nil {
 		return nil, err
 	}
-	members, err := rpc.MatchMembers(ctx, from.Members, name, f.status, tags)
+	members, err := rpc.MatchMembers(ctx, from.Known(), name, f.status, tags)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()

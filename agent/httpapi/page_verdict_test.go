@@ -82,5 +82,5 @@ func TestBrowsersShowNoCheckMarkInABadState(t *testing.T) {
 	testutil.Eventually(t, "web1 lists web2 as failed", func() bool { return web1.Members()[2].Status == agent.StatusFailed })
 	testutil.Require(t, lb.Shutdown())
 	show(s.start("lb", lbAddr, webAddr))
-	want("Needs attention: web2 has not been reached", "! serf !", "!web2")
+	want("1 of 3 members has failed: web2", "✕ 1 failed · serf ✕", "✕web2")
 }

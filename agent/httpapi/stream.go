@@ -239,7 +239,7 @@ func (s *Server) status(r *http.Request) agentStatus {
 	view := s.cfg.Agent.RatedView()
 	judged := s.cfg.Verdict()
 	counts := map[string]int{"alive": 0, "leaving": 0, "left": 0, "failed": 0}
-	for _, m := range view.Members {
+	for _, m := range view.Known() {
 		counts[m.Status.String()]++
 	}
 	v := map[string]any{

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -164,9 +165,32 @@ func (c *Client) MembersStrict(ctx context.Context, tags map[string]string, stat
 	return c.members(ctx, request{command: "members-strict", body: body})
 }
 
+// Selection is the argument of [Client.Known]. The zero value selects all members.
+type Selection struct {
+	// Tags, Status and Name are as for [Client.MembersFiltered].
+	Tags         map[string]string
+	Status, Name string
+	// Strict rejects a doubtful list, like [Client.MembersStrict].
+	Strict bool
+}
+
+// Known is like MembersFiltered, but includes the failed and left members that the agent remembers
+// from its previous run: see [agent.View.Known]. Older agents and HashiCorp Serf remember none.
+func (c *Client) Known(ctx context.Context, s Selection) ([]Member, error) {
+	command := "members-filtered"
+	if s.Strict {
+		command = "members-strict"
+	}
+	body := encode(filterRequest{Name: s.Name, Status: s.Status, Tags: emptyIfNil(s.Tags), Remembered: true})
+	return c.members(ctx, request{command: command, body: body})
+}
+
 func (c *Client) members(ctx context.Context, q request) ([]Member, error) {
 	reply, err := fetch[membersReply](ctx, c, q)
 	dropEmptyTags(reply.Members)
+	for i := range reply.Members {
+		_, reply.Members[i].TagsUnknown = slices.BinarySearch(reply.TagsUnknown, reply.Members[i].Name)
+	}
 	return reply.Members, err
 }
 

@@ -23,6 +23,8 @@ type Member struct {
 	ProtocolMin, ProtocolMax, ProtocolCur uint8
 	// DelegateMin, DelegateMax and DelegateCur are versions of Serf's protocol.
 	DelegateMin, DelegateMax, DelegateCur uint8
+	// TagsUnknown reports a remembered member from the snapshot of an older program.
+	TagsUnknown bool `codec:"-"`
 }
 
 func dropEmptyTags(members []Member) {

@@ -16,6 +16,9 @@ func (c *conn) runMembers(seq uint64) error {
 
 func (c *conn) runMembersFiltered(seq uint64, q filterRequest) error {
 	return c.filterMembers(seq, q, func() agent.RatedView {
+		if q.Remembered {
+			return agent.RatedView{View: c.server.backend.RatedView().View}
+		}
 		return agent.RatedView{View: &agent.View{Members: c.server.backend.Members()}}
 	})
 }
@@ -31,7 +34,13 @@ func (c *conn) filterMembers(seq uint64, q filterRequest, current func() agent.R
 	if failure != "" {
 		return c.replyBody(seq, failure, noMembers)
 	}
-	return c.replyMembers(seq, members)
+	var tagsUnknown []string
+	for _, m := range members {
+		if q.Remembered && m.Tags == nil && m.Versions == (eventbus.Versions{}) {
+			tagsUnknown = append(tagsUnknown, m.Name)
+		}
+	}
+	return c.replyMembers(seq, members, tagsUnknown...)
 }
 
 // selectMembers returns the members that match q, or an error text.
@@ -48,7 +57,10 @@ func (s *Server) selectMembers(ctx context.Context, q filterRequest, current fun
 		return nil, textRegexFailed + err.Error()
 	}
 	view := current()
-	if members, err = f.pass(ctx, view.Members, time.Now); err != nil {
+	if members = view.Members; q.Remembered {
+		members = view.Known()
+	}
+	if members, err = f.pass(ctx, members, time.Now); err != nil {
 		return nil, textFilterCostly + err.Error()
 	}
 	doubt := control.Doubt(view, len(members))
@@ -58,20 +70,23 @@ func (s *Server) selectMembers(ctx context.Context, q filterRequest, current fun
 	return members, errorText(doubt)
 }
 
-func (c *conn) replyMembers(seq uint64, members []*eventbus.Member) error {
+func (c *conn) replyMembers(seq uint64, members []*eventbus.Member, tagsUnknown ...string) error {
 	done, err := c.server.load.Send(c.ctx)
 	if err != nil {
 		return c.replyBody(seq, c.server.overloaded(err), noMembers)
 	}
 	defer done()
-	return c.replyWith(seq, "", func(p *chunkWriter) { appendMemberList(p, members) })
+	return c.replyWith(seq, "", func(p *chunkWriter) { appendMemberList(p, members, tagsUnknown...) })
 }
 
-func appendMemberList(p *chunkWriter, members []*eventbus.Member) {
-	p.buf = msgpack.AppendStr8String(msgpack.AppendMap(p.buf, 1), "Members")
+func appendMemberList(p *chunkWriter, members []*eventbus.Member, tagsUnknown ...string) {
+	p.buf = msgpack.AppendStr8String(msgpack.AppendMap(p.buf, 1+min(len(tagsUnknown), 1)), "Members")
 	p.buf = msgpack.AppendArray(p.buf, len(members))
 	for _, m := range members {
 		p.buf = appendMember(p.buf, m)
 		p.flushFull()
+	}
+	if len(tagsUnknown) > 0 {
+		p.buf = appendMessage(msgpack.AppendStr8String(p.buf, "TagsUnknown"), tagsUnknown)
 	}
 }

@@ -38,7 +38,7 @@ var successes = []string{
 	"keys -list", "keys -install=" + secondKey, "keys -use=" + secondKey, "keys -remove=" + firstKey,
 	"keys -rotate=- -key-file=KEYFILE", "keys -list -force -format=json",
 	"man DIR",
-	"members", "members -detailed -strict", "members -columns=name", "members -name=nope -role=x -status=nope -tag a=b -format=json",
+	"members", "members -detailed -strict -remembered", "members -columns=name", "members -name=nope -role=x -status=nope -tag a=b -format=json",
 	"monitor", "monitor -log-level=debug -event=user -format=json", "monitor -no-log -text-payload", "monitor -no-events -reconnect",
 	"prune -dry-run -tag port_ok=1 LISTER", "prune LISTER",
 	"query up", "query -format=json -no-ack -node=nope -tag a=b -relay-factor=1 -timeout=1ms -wait -payload-file=- up",

@@ -36,6 +36,17 @@ func (fakeBackend) Members() []*eventbus.Member {
 
 func (fakeBackend) RatedView() agent.RatedView { return agent.RatedView{View: new(agent.View)} }
 
+// withMembers fills an empty view with the members of its backend.
+type withMembers struct{ rpc.Backend }
+
+func (b withMembers) RatedView() agent.RatedView {
+	v := b.Backend.RatedView()
+	if v.Members == nil {
+		v.View = &agent.View{Members: b.Members(), Local: new(agent.Member)}
+	}
+	return v
+}
+
 func (fakeBackend) Join(_ context.Context, addrs []string, _ bool) (int, error) {
 	return len(addrs), nil
 }
@@ -157,7 +168,7 @@ func startBackend(b rpc.Backend, cfg rpc.ServerConfig) (addr string, stop func()
 		listener = hashiCorpListener{listener}
 	}
 	cfg.LoginTimeout, cfg.WriteTimeout = testTimeout, cmp.Or(cfg.WriteTimeout, testTimeout)
-	server := rpc.NewServer(b, cfg)
+	server := rpc.NewServer(withMembers{b}, cfg)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(listener) }()
 	return listener.Addr().String(), func() error {

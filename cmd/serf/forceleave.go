@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -61,7 +60,7 @@ func (p *program) forceLeave(c *cli.Context) error {
 			"run serf leave on its host, or stop the agent, then run this command again\n", node)
 	} else if known {
 		p.hint(forceLeaveHint(node, before, prune))
-	} else if !wasRemembered(c, client, node, stats) {
+	} else if !wasMissing(c, client, stats) {
 		// It may have failed before this agent joined, and "serf keys" may have named it.
 		warning := unknownNameWarning(node, stats, "the command takes effect only on members and server lists that have this name")
 		fmt.Fprintln(p.stderr, p.hidden.Hide(warning))
@@ -80,12 +79,9 @@ func isJoining(stats map[string]map[string]string) bool {
 	return state == agent.ViewJoining.String() || state == agent.ViewRejected.String()
 }
 
-// wasRemembered reports whether node was a lost or missing member. Such a member is not in the list,
+// wasMissing reports whether the node was a missing member. Such a member is not in the list,
 // but a force-leave removes it. before has the stats from before the force-leave.
-func wasRemembered(c *cli.Context, client *rpc.Client, node string, before map[string]map[string]string) bool {
-	if slices.Contains(lostIn(before), node) {
-		return true
-	}
+func wasMissing(c *cli.Context, client *rpc.Client, before map[string]map[string]string) bool {
 	// The stats name only the first missing members.
 	missing := before["view"]["missing_members"]
 	if missing == "" || missing == "0" {
@@ -123,7 +119,7 @@ func membersNamed(c *cli.Context, client *rpc.Client, names ...string) (map[stri
 		expressions[i] = expressionFor(name)
 	}
 	// The agent puts ^ and $ only around the whole expression.
-	list, err := client.MembersFiltered(c.Context, nil, "", strings.Join(expressions, "$|^"))
+	list, err := client.Known(c.Context, rpc.Selection{Name: strings.Join(expressions, "$|^")})
 	members := make(map[string]rpc.Member, len(list))
 	for _, m := range list {
 		members[m.Name] = m

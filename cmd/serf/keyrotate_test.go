@@ -62,8 +62,8 @@ type restarted struct{ hostFailure }
 
 func (*restarted) Members() []*eventbus.Member { return nil }
 
-func (*restarted) Stats() map[string]map[string]string {
-	return map[string]map[string]string{"serf": {"lost_names": "db"}}
+func (*restarted) RatedView() agent.RatedView {
+	return agent.RatedView{View: &agent.View{Members: []*eventbus.Member{{Name: "db", Status: eventbus.StatusFailed}}}}
 }
 
 func (h *hostFailure) Members() []*eventbus.Member {

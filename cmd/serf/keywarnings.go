@@ -58,11 +58,10 @@ func withNames(list []string, names ...string) []string {
 	return slices.Compact(list)
 }
 
-// readMemberList adds the members that the agent lists as failed or left, and those that it has not
-// reached since its restart. The results of HashiCorp Serf do not name them.
-// It returns the stats of the agent.
+// readMemberList adds the members that the agent lists as failed or left. The results of HashiCorp
+// Serf do not name them. It returns the stats of the agent.
 func (k *keyRun) readMemberList() (map[string]map[string]string, error) {
-	members, err := k.client.MembersFiltered(k.ctx, nil, "(failed|left)", "")
+	members, err := k.client.Known(k.ctx, rpc.Selection{Status: "(failed|left)"})
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +70,6 @@ func (k *keyRun) readMemberList() (map[string]map[string]string, error) {
 		byStatus[m.Status] = append(byStatus[m.Status], m.Name)
 	}
 	stats, err := k.client.Stats(k.ctx)
-	byStatus["failed"] = append(byStatus["failed"], lostIn(stats)...)
 	k.missed, k.left = withNames(k.missed, byStatus["failed"]...), withNames(k.left, byStatus["left"]...)
 	return stats, err
 }

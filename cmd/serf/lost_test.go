@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"serf/agent"
 	"serf/agent/rpc"
 	"serf/sim/testutil"
 )
@@ -23,6 +24,8 @@ type unjoined struct{ restarted }
 func (*unjoined) Stats() map[string]map[string]string {
 	return map[string]map[string]string{"view": {"state": "joining"}}
 }
+
+func (*unjoined) RatedView() agent.RatedView { return agent.RatedView{View: new(agent.View)} }
 
 func TestForceLeaveWarnsIfTheAgentHasNotJoined(t *testing.T) {
 	out, errs, status := runOn(serveBackend(t, &unjoined{}, rpc.ServerConfig{}), false, "force-leave", "-prune", "db")

@@ -18,5 +18,5 @@ func TestRollbackNamesLostMembersWithoutATerminal(t *testing.T) {
 	s.addAgent("restarted", "-snapshot="+s.path("snapshot"))
 	s.agents["ci"] = s.agents["restarted"]
 	s.awaitMembers("ci", "-strict -tag=port_http=.+", s.servers...)
-	s.end(s.release("v1"), 0, "^hint: the agent has not reached these members .*: web9;")
+	s.end(s.release("v1"), 0, "^warning: the tags of these failed members are unknown: web9$")
 }

@@ -112,9 +112,6 @@ func unknownMember(name string) string {
 // these stats. It speaks only for that agent: other members may know a member that failed before
 // this agent joined, and HashiCorp Serf does not say whether its list is complete.
 func unknownNameWarning(name string, stats map[string]map[string]string, advice string) string {
-	if slices.Contains(lostIn(stats), name) {
-		return fmt.Sprintf("warning: this agent has not reached %q since it started", name)
-	}
 	if doubt, _ := viewDoubt(stats["view"]); doubt != "" {
 		advice = "its member list may be incomplete, because it is " + doubt
 	}

@@ -92,7 +92,6 @@ func TestUnknownNamesAreReportedEverywhere(t *testing.T) {
 		"joined":         {stats{"view": {"state": "joined", "missing_members": "0"}}, seeList, onlyOthers},
 		"HashiCorp Serf": {stats{"serf": {"members": "1"}}, seeList, onlyOthers},
 		"isolated":       {stats{"view": {"state": "isolated", "missing_members": "2"}}, doubtful, doubtful},
-		"lost":           {stats{"serf": {"lost_names": "db"}}, "warning: this agent has not reached \"db\" since it started\n", ""},
 	} {
 		addr := serveBackend(t, &forgetful{stats: tt.stats}, rpc.ServerConfig{})
 		for args, want := range map[string]string{"query -node=db -node=db up": tt.query, "force-leave db": tt.forceLeave} {

@@ -8,20 +8,22 @@ import (
 
 // Image is an immutable copy of a State. Another goroutine can encode it while the state changes.
 type Image struct {
-	node         string
-	seeds        uint64
-	members      []member
-	clock, query uint64
-	events       finishedEvents
-	leaving      bool
+	node, drains   string
+	seeds, knownAt uint64
+	members        []member
+	clock, query   uint64
+	events         finishedEvents
+	leaving        bool
 }
 
 // Image returns a copy of the state. For 10,000 members this takes 0.3 ms.
 func (s *State) Image() Image {
 	m := Image{
 		node:    s.node,
+		drains:  s.drains,
 		seeds:   s.seeds,
 		members: slices.Clone(s.members),
+		knownAt: s.knownAt,
 		clock:   s.clock,
 		query:   s.query,
 		events:  s.events,
@@ -58,13 +60,22 @@ func (m *Image) appendMembers(dst []byte) (lines []byte, n int) {
 		if x.failure != 0 {
 			failed = append(failed, x)
 		}
-		if !x.isRemoved() {
+		if !x.isRemoved() && !x.left { // as the last release counts them
 			n++
 		}
 	}
 	slices.SortFunc(failed, func(a, b *member) int { return cmp.Compare(a.failure, b.failure) })
 	for _, x := range failed {
-		dst = appendFailed(dst, x.name, x.addr)
+		prefix := failedPrefix
+		if x.left {
+			prefix = leftPrefix
+		}
+		dst = appendDeparted(dst, prefix, x.name, x.addr)
+	}
+	for i := range m.members {
+		if x := &m.members[i]; !x.isRemoved() {
+			dst = appendAbout(dst, x)
+		}
 	}
 	return dst, n
 }
@@ -74,6 +85,12 @@ func (m *Image) appendMembers(dst []byte) (lines []byte, n int) {
 func (m *Image) appendRest(dst []byte) []byte {
 	if m.node != "" {
 		dst = AppendChecksummed(dst, appendNode(nil, m.node))
+	}
+	if m.drains != "" {
+		dst = AppendChecksummed(dst, []byte(drainsPrefix+m.drains+"\n"))
+	}
+	if m.knownAt != 0 {
+		dst = AppendChecksummed(dst, appendClock(nil, knownAtPrefix, m.knownAt))
 	}
 	if m.seeds != 0 {
 		dst = AppendChecksummed(dst, appendClock(nil, seedsPrefix, m.seeds))

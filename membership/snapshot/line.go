@@ -24,6 +24,10 @@ import (
 //	# node: "NAME"                the member that writes the file, quoted as in Go
 //	# seeds: N                    a hash of its join addresses, decimal
 //	# failed: NAME IP:PORT        the member failed; its next not-alive line keeps it failed
+//	# left: NAME IP:PORT          the member has left; its next not-alive line removes it
+//	# about: N "NAME"{"K""V"…}    the member departed at the Unix time N, or 0, and has these tags
+//	# known-at: N                 no peer was met since the Unix time N in ms; 1: never; 0: one was
+//	# drains: {"K""V"…}           tags of the local member that outlast a restart
 //	# alive: "NAME" IP:PORT       a name that contains a newline, quoted as in Go
 //	# not-alive: "NAME"
 //	# state: begin                start of a full state, which replaces everything before it
@@ -46,6 +50,10 @@ const (
 	nodePrefix           = "# node: "
 	seedsPrefix          = "# seeds: "
 	failedPrefix         = "# failed: "
+	leftPrefix           = "# left: "
+	aboutPrefix          = "# about: "
+	knownAtPrefix        = "# known-at: "
+	drainsPrefix         = "# drains: "
 	quotedAlivePrefix    = "# alive: "
 	quotedNotAlivePrefix = "# not-alive: "
 	stateBeginLine       = "# state: begin"
@@ -84,8 +92,8 @@ func appendName(dst []byte, prefix, quotedPrefix, name string) []byte {
 	return append(append(dst, prefix...), name...)
 }
 
-func appendFailed(dst []byte, name, addr string) []byte {
-	dst = append(dst, failedPrefix...)
+func appendDeparted(dst []byte, prefix, name, addr string) []byte {
+	dst = append(dst, prefix...)
 	if strings.HasPrefix(name, `"`) || strings.Contains(name, "\n") {
 		dst = strconv.AppendQuote(dst, name)
 	} else {
@@ -161,6 +169,18 @@ func (s *State) applyComment(line []byte, intact bool) (reason string) {
 	if rest, ok := cut(line, failedPrefix); ok {
 		return applyMemberComment(rest, s.setFailed)
 	}
+	if rest, ok := cut(line, leftPrefix); ok {
+		return applyMemberComment(rest, s.setLeft)
+	}
+	if rest, ok := cut(line, aboutPrefix); ok {
+		return s.applyAbout(rest, intact)
+	}
+	if rest, ok := cut(line, drainsPrefix); ok && intact && len(rest) <= tagsBytesMax {
+		s.drains = string(rest)
+	}
+	if rest, ok := cut(line, knownAtPrefix); ok {
+		return setClock(&s.knownAt, rest, intact)
+	}
 	if rest, ok := cut(line, quotedAlivePrefix); ok {
 		return applyMemberComment(rest, s.setAlive)
 	}
@@ -209,7 +229,7 @@ func (s *State) endFullState(count []byte) {
 	}
 	got := uint64(0)
 	for i := range s.members {
-		if m := &s.members[i]; !m.isRemoved() && m.epoch >= begin {
+		if m := &s.members[i]; !m.isRemoved() && !m.left && m.epoch >= begin {
 			got++
 		}
 	}

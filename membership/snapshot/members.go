@@ -113,7 +113,7 @@ func (s *State) setLeave() {
 	}
 	clear(s.index)
 	s.members = nil
-	s.alive, s.failed, s.removed = 0, 0, 0
+	s.alive, s.failed, s.removed, s.tagBytes = 0, 0, 0, 0
 	s.clock = 0
 }
 
@@ -132,10 +132,12 @@ func (s *State) put(name, addr []byte) (m *member, reason string) {
 		switch {
 		case m.isRemoved():
 			s.removed--
+			s.setAbout(m, 0, "")
 		case m.epoch < s.fullState:
 			s.clearStatus(m) // the full state is about to set it
 		}
 		m.epoch = s.epoch
+		m.left, m.since = false, 0
 		return m, ""
 	}
 	if len(name) > nameBytesMax {
@@ -179,7 +181,7 @@ func (s *State) reclaim() {
 func (s *State) removeFunc(del func(m *member) bool) {
 	kept := make([]member, 0, s.alive+s.failed)
 	s.index = make(map[string]int32, s.alive+s.failed)
-	s.alive, s.failed, s.removed = 0, 0, 0
+	s.alive, s.failed, s.removed, s.tagBytes = 0, 0, 0, 0
 	for i := range s.members {
 		m := &s.members[i]
 		if m.isRemoved() || del(m) {
@@ -191,6 +193,7 @@ func (s *State) removeFunc(del func(m *member) bool) {
 		if m.failure != 0 {
 			s.failed++
 		}
+		s.tagBytes += len(m.tags)
 		s.index[m.name] = int32(len(kept))
 		kept = append(kept, *m)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"serf/eventbus"
 )
@@ -36,6 +37,8 @@ const (
 type State struct {
 	node    string // name of the local member, or empty
 	seeds   uint64 // see RecordSeeds
+	drains  string // see quoteTags
+	knownAt uint64 // see RecordKnownAt; 0 if it does not hold
 	rejoin  bool
 	left    bool // the latest record is a leave
 	leaving bool // the running member has recorded its leave
@@ -45,6 +48,7 @@ type State struct {
 	members                []member
 	alive, failed, removed int
 	failures               uint64 // number of the latest failure
+	tagBytes               int    // length of the tags in members
 
 	epoch     uint32 // increased by each leave and each full state
 	fullState uint32 // epoch of the full state that is being read, or 0
@@ -60,6 +64,9 @@ type member struct {
 	failure    uint64 // number of its failure; 0 if it has not failed
 	epoch      uint32 // State.epoch when it was last recorded
 	alive      bool
+	left       bool   // its failure is a leave
+	since      int64  // see About
+	tags       string // see quoteTags
 }
 
 // New returns the state of an empty file. If rejoin is true, members survive a graceful leave.
@@ -73,11 +80,25 @@ func New(rejoin bool) *State {
 func (s *State) AppendRecord(dst []byte, r Record) []byte {
 	switch r.Kind {
 	case RecordAlive:
+		if r.Name != s.node {
+			dst = s.recordKnownAt(dst, 0)
+		}
 		return s.recordAlive(dst, r)
 	case RecordFailed:
 		return s.recordFailed(dst, r)
+	case RecordLeft:
+		return s.recordLeft(dst, r)
+	case RecordAbout:
+		return s.recordAbout(dst, r.Name, *r.About)
 	case RecordGone:
 		return s.recordGone(dst, r.Name)
+	case RecordKnownAt:
+		return s.recordKnownAt(dst, r.LTime)
+	case RecordDrains:
+		if text := quoteTags(r.About.Tags); text != cmp.Or(s.drains, "{}") {
+			s.drains = text
+			return append(dst, drainsPrefix+text+"\n"...)
+		}
 	case RecordClock:
 		return s.recordClock(dst, &s.clock, clockPrefix, r)
 	case RecordEventClock:
@@ -121,7 +142,15 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 // The size grows with the state, or the snapshot of a large cluster would be compacted after each
 // line.
 func (s *State) CompactAbove(minimum int64) int64 {
-	return max(minimum, lineCostBytes*int64(s.alive+s.failed)+eventCostBytes*int64(len(s.events.list)))
+	return max(minimum, lineCostBytes*int64(s.alive+s.failed)+2*int64(s.tagBytes)+eventCostBytes*int64(len(s.events.list)))
+}
+
+func (s *State) recordKnownAt(dst []byte, at uint64) []byte {
+	if at == s.knownAt {
+		return dst
+	}
+	s.knownAt = at
+	return appendClock(dst, knownAtPrefix, at)
 }
 
 // Len returns the number of alive and failed members.
@@ -155,14 +184,14 @@ func (s *State) recordFailed(dst []byte, r Record) []byte {
 	if !ok || s.leaving || len(r.Name) > nameBytesMax {
 		return dst
 	}
-	if m != nil && !m.alive && m.addr == addr {
+	if m != nil && !m.alive && !m.left && m.addr == addr {
 		return dst
 	}
 	alive := m != nil && m.alive
 	if s.setFailed([]byte(r.Name), []byte(addr)) != "" {
 		return dst
 	}
-	dst = appendFailed(dst, r.Name, addr)
+	dst = appendDeparted(dst, failedPrefix, r.Name, addr)
 	if alive {
 		s.setNotAlive([]byte(r.Name))
 		dst = appendNotAlive(dst, r.Name)
@@ -211,6 +240,7 @@ func (s *State) Recovered() Recovered {
 	if !s.events.allUpToLatest() {
 		r.EventsBefore, r.Events = s.events.before, append(r.Events, s.events.list...)
 	}
+	r.Drains = parseTags(s.drains)
 	var alive, failed []*member
 	for i := range s.members {
 		switch m := &s.members[i]; {
@@ -226,7 +256,27 @@ func (s *State) Recovered() Recovered {
 		r.Alive = append(r.Alive, m.target())
 	}
 	for _, m := range failed {
-		r.Failed = append(r.Failed, m.target())
+		if m.left {
+			r.Gone = append(r.Gone, m.target())
+		} else {
+			r.Failed = append(r.Failed, m.target())
+		}
+	}
+	if r.WasAlone = s.knownAt != 0; s.knownAt > 1 {
+		r.KnownAt = time.UnixMilli(int64(s.knownAt))
+	}
+	parsed := make(map[string]map[string]string) // most members have the same tags
+	for _, m := range slices.Concat(alive, failed) {
+		if m.since == 0 && m.tags == "" {
+			continue
+		}
+		if r.About == nil {
+			r.About = make(map[string]About, s.Len())
+		}
+		if parsed[m.tags] == nil {
+			parsed[m.tags] = parseTags(m.tags)
+		}
+		r.About[m.name] = About{parsed[m.tags], m.since}
 	}
 	return r
 }

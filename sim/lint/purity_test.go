@@ -189,6 +189,12 @@ var timesOfDay = []string{
 	// A clock that is set ahead can only cause a needless call of OnMissed.
 	"agent/publish.go: l.last.Round",
 	"membership/internal/parttest/parttest.go: time.Date", // the start of tests
+	// The number of a watch decides only between watches that began in the same minute.
+	"membership/internal/roster/handover.go: t.env.Time(now).UnixMilli",
+	// The snapshot must date departures, and itself, across a restart. Later times count as the start.
+	"membership/internal/roster/memory.go: t.env.Time(0).Unix",
+	"membership/snapshot/record.go: at.Unix",
+	"membership/snapshot/state.go: time.UnixMilli",
 	// Stamps order values. A write exceeds all stamps that its member knows, whatever the clock says.
 	"agent/shared/valuetable/table.go: now.UnixMilli",
 	// Stamps order releases. The stamps of the servers correct a clock that is behind.
@@ -213,7 +219,7 @@ var readings = []string{
 }
 
 // otherTypes are calls of methods with these names that do not use the time of day.
-var otherTypes = []string{"Round(time.", "math.Round", "netip.", "syntax.Parse", "state.Local(", "unicode.In("}
+var otherTypes = []string{"Round(time.", "math.Round", "netip.", "syntax.Parse", "state.Local(", "unicode.In(", "Addr.MarshalBinary"}
 
 // usesOfWallClock compares the calls of readings in timed packages with timesOfDay.
 // interop.TestClockChangesDoNotDisturbCluster tests running agents.

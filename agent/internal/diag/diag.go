@@ -76,8 +76,6 @@ type Facts struct {
 	SnapshotErr        error
 	SnapshotReplacedAt time.Time
 	Uptime             time.Duration
-	// Lost are the sorted names of the members that only the snapshot knows.
-	Lost []string
 	// StartWarnings were logged by agent.Start.
 	StartWarnings []journal.Line
 	// JoinErr is the error of one address of the last join.

@@ -253,6 +253,11 @@ func (r *Rater) NoteGone(name string) {
 	v := *r.latest.Load()
 	if i, found := slices.BinarySearch(v.Missing, name); found {
 		v.Missing = slices.Delete(slices.Clone(v.Missing), i, i+1)
+		if len(v.Missing) == 0 && v.Quality == Joining {
+			// This agent has known its cluster, and all other members are gone. Without a restart,
+			// its seeds would not have mattered either.
+			r.seeds, r.expected = nil, false
+		}
 		r.store(v)
 	}
 }

@@ -32,7 +32,6 @@ type Sources struct {
 	Views     *views.History
 	Failures  *health.Failures
 	Incidents *health.Incidents
-	Lost      *health.Lost
 	Snapshot  *snapfile.File // may be nil
 	// AddAddrFacts adds the facts about the advertised address. It may be nil.
 	AddAddrFacts func(*diag.Facts)
@@ -85,7 +84,7 @@ func (x *Inspector) callBack(ctx context.Context, r diag.Request, ping *swim.Pin
 // Facts implements diag.Access.
 func (x *Inspector) Facts() diag.Facts {
 	wire := *x.Envelope()
-	f := diag.Facts{Settings: x.from.Settings, SendsLabel: wire.SentLabel() != "", Lost: x.from.Lost.List()}
+	f := diag.Facts{Settings: x.from.Settings, SendsLabel: wire.SentLabel() != ""}
 	wire.Label = wire.SentLabel()
 	checksumBytes := envelope.Config{}.Overhead(nil) // Send adds none
 	f.OverheadBytes = wire.Overhead(x.from.Keys.Ring()) - checksumBytes

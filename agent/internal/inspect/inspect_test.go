@@ -21,7 +21,7 @@ var member = netip.MustParseAddrPort("10.0.0.1:7946")
 // newInspector returns an Inspector that knows the members n1 and n2. It has no link, so it cannot
 // send.
 func newInspector() *Inspector {
-	from := Sources{Settings: diag.Settings{ProbeInterval: time.Second}, Views: new(views.History), Failures: new(health.Failures), Lost: new(health.Lost)}
+	from := Sources{Settings: diag.Settings{ProbeInterval: time.Second}, Views: new(views.History), Failures: new(health.Failures)}
 	from.Views.Publish(&membership.View{Members: []*membership.Member{
 		{Name: "n1", Addr: member, Status: eventbus.StatusAlive}, {Name: "n2", Status: eventbus.StatusAlive},
 	}})

@@ -24,22 +24,30 @@ type Self struct {
 // PreviousAddr returns the address that the writer of the snapshot at path has announced last. It is
 // invalid if the file does not tell. It changes nothing.
 func PreviousAddr(path string, rejoin bool) netip.Addr {
+	own, _ := PreviousAddrs(path, rejoin)
+	return own
+}
+
+// PreviousAddrs is like PreviousAddr, but also returns the addresses of the other members.
+func PreviousAddrs(path string, rejoin bool) (own netip.Addr, others []netip.Addr) {
 	if info, err := stat(osDisk{}, path); err != nil || info == nil {
-		return netip.Addr{} // Open reports the error
+		return own, nil // Open reports the error
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return netip.Addr{}
+		return own, nil
 	}
 	defer f.Close()
 	state, _ := snapshot.Replay(f, rejoin)
 	r := state.Recovered()
 	for _, m := range r.Alive {
 		if m.Name == r.Node {
-			return m.Addr.Addr()
+			own = m.Addr.Addr()
+		} else {
+			others = append(others, m.Addr.Addr())
 		}
 	}
-	return netip.Addr{}
+	return own, others
 }
 
 // seedsHash returns a hash of the join addresses. It is never 0, also without any.

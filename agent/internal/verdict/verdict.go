@@ -71,7 +71,7 @@ func Of(view agent.RatedView) Verdict {
 	case view.Quality == agent.ViewIsolated:
 		return Verdict{Result: Bad, Text: "This agent has lost contact with its cluster."}
 	}
-	c := count(view.Members)
+	c := count(view.Known())
 	all := fmt.Sprintf("All %s members are alive", number(c.total))
 	if c.total == 2 {
 		all = "Both members are alive"

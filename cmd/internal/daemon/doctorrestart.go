@@ -57,7 +57,10 @@ func (a *agentProcess) tagRisks(next config.Config) []doctor.Check {
 	if applied.TagsFile == "" && next.TagsFile == "" {
 		// The other differences are edits of the configuration, which are meant to take effect.
 		unsaved := differingTags(current, applied.Tags, applied.Protocol)
-		lost = slices.DeleteFunc(lost, func(key string) bool { return !slices.Contains(unsaved, key) })
+		lost = slices.DeleteFunc(lost, func(key string) bool {
+			isKept := applied.SnapshotPath != "" && len(servicetag.Tags{key: ""}.Drains()) > 0
+			return !slices.Contains(unsaved, key) || isKept
+		})
 	}
 	if !isKnown || len(lost) == 0 {
 		return nil

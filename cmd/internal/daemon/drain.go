@@ -34,7 +34,7 @@ func tagsToRemove(current, old, loaded map[string]string) (keys []string) {
 // addDrainStats names the services whose drain a restart would end, if there are any.
 func (a *agentProcess) addDrainStats(groups map[string]map[string]string) {
 	applied := a.applied.Load()
-	if applied.TagsFile != "" {
+	if applied.TagsFile != "" || applied.SnapshotPath != "" {
 		return
 	}
 	var names []string

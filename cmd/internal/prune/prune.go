@@ -29,9 +29,6 @@ const namedMax = 5
 type Search struct {
 	// Members returns all members, or an error if the view of the agent is doubtful.
 	Members func(context.Context) ([]wire.Member, error)
-	// Lost returns the members that were down when some agent restarted. Members may lack them, and
-	// their tags are not known, so Lost is nil unless Selects accepts all tags.
-	Lost func(context.Context) ([]string, error)
 	// Overview asks the servers of a service, among members, for their status.
 	Overview func(ctx context.Context, service string, members []wire.Member) (releasecmd.Overview, error)
 	// Selects reports whether a member with these tags is considered.
@@ -45,17 +42,8 @@ type Search struct {
 // Gone returns the sorted names of the members to prune. After an error it returns none, unless the
 // error concerns only the servers of one service.
 func (s Search) Gone(ctx context.Context) ([]string, error) {
-	// Lost can wait long for a silent member. So it is called only once, and before the members are
-	// read: a host that returns meanwhile must count as alive.
-	var lost []string
-	if s.Lost != nil {
-		var err error
-		if lost, err = s.Lost(ctx); err != nil {
-			return nil, err
-		}
-	}
 	// The members are read before the hosts, so that the provider knows each host that has joined.
-	before, err := s.survey(ctx, releasedServices, lost)
+	before, err := s.survey(ctx, releasedServices)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +70,7 @@ func (s Search) Gone(ctx context.Context) ([]string, error) {
 		return nil, ErrRelease
 	}
 	// While the program ran, a release may have begun, or a new host may have taken a name.
-	after, err := s.survey(ctx, allServices, lost)
+	after, err := s.survey(ctx, allServices)
 	if err != nil {
 		return nil, err
 	}
@@ -113,11 +101,8 @@ type survey struct {
 }
 
 // survey asks the agent for the members, and the servers of some services for their status.
-func (s Search) survey(ctx context.Context, which serviceSet, lost []string) (result survey, _ error) {
+func (s Search) survey(ctx context.Context, which serviceSet) (result survey, _ error) {
 	considered := make(map[string]bool)
-	for _, name := range lost {
-		considered[name] = true
-	}
 	members, err := s.Members(ctx)
 	if err != nil {
 		return result, err

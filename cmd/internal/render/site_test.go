@@ -19,6 +19,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"serf/agent"
 	"serf/agent/rpc"
 	"serf/agent/shared/file"
 	"serf/eventbus"
@@ -133,6 +134,10 @@ func newSite(t *testing.T, changes ...func(*rpc.ServerConfig)) *site {
 		}
 	})
 	return s
+}
+
+func (s *site) RatedView() agent.RatedView {
+	return agent.RatedView{View: &agent.View{Members: s.Members()}}
 }
 
 func (s *site) Members() (members []*eventbus.Member) {

@@ -10,7 +10,6 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"serf/agent"
@@ -142,10 +141,12 @@ func (s *source) read(ctx context.Context) (r reading, err error) {
 		s.askedAt = askedAt
 		return s.last, nil
 	}
-	members, err := s.client.Members(ctx)
+	members, err := s.client.Known(ctx, rpc.Selection{})
 	if err != nil {
 		return r, err
 	}
+	// Such a member would seem to have given up its services.
+	members = slices.DeleteFunc(members, func(m rpc.Member) bool { return m.TagsUnknown })
 	// The agent can join or lose its cluster between two requests, so the view is rated twice.
 	after, err := s.readSummary(ctx)
 	if err != nil {
@@ -174,7 +175,6 @@ type summary struct {
 	generation   string // of the members; empty if the agent does not report it
 	name, state  string // HashiCorp Serf has no state
 	removals     int    // changes with the result of rpc.Client.Removed; 0 if the agent does not report it
-	lost         string // names, separated by ", "
 	isUnanswered bool
 	suspects     map[string]string // never nil
 }
@@ -190,7 +190,6 @@ func (s *source) readSummary(ctx context.Context) (summary, error) {
 	return summary{
 		connection: s.connections, generation: stats["view"]["generation"], name: stats["agent"]["name"], removals: removals,
 		state: stats["view"]["state"], isUnanswered: score > 0, suspects: maps.Collect(maps.All(stats["suspects"])),
-		lost: stats["serf"]["lost_names"],
 	}, err
 }
 
@@ -225,13 +224,7 @@ func (s *source) newReading(before summary, members []rpc.Member, after summary)
 	r.isRated = after.state != ""
 	r.view = serverlist.View{
 		Trusted: r.err == nil, Unanswered: after.isUnanswered, Self: after.name, Connection: after.connection,
-		Members: make([]serverlist.Member, len(members)), Lost: map[string]bool{},
-	}
-	// A lost member that returns between two requests is in neither members nor after.
-	for _, names := range []string{before.lost, after.lost} {
-		for name := range strings.SplitSeq(names, ", ") {
-			r.view.Lost[name] = true
-		}
+		Members: make([]serverlist.Member, len(members)),
 	}
 	for i, m := range members {
 		ip, _ := netip.AddrFromSlice(m.Addr) // the rule ignores an invalid address

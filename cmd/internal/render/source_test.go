@@ -78,6 +78,10 @@ func (a *countedAgent) count(request string) (n int) {
 	return n
 }
 
+func (a *countedAgent) RatedView() agent.RatedView {
+	return agent.RatedView{View: &agent.View{Members: a.Members()}}
+}
+
 func (a *countedAgent) Members() (members []*eventbus.Member) {
 	a.change(func() {
 		a.requests["members"]++

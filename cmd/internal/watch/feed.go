@@ -76,7 +76,7 @@ func (s *session) load(ctx context.Context) (n snapshot, err error) {
 	generation := stats["view"]["generation"] // HashiCorp Serf has none
 	n.isUnchanged = generation != "" && generation == s.generation
 	if !n.isUnchanged {
-		if n.members, err = s.client.Members(ctx); err != nil {
+		if n.members, err = s.client.Known(ctx, rpc.Selection{}); err != nil {
 			return n, err
 		}
 		if n.failures, err = loadCauses(ctx, s.client, stats, n.members); err != nil {

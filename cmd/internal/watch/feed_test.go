@@ -22,6 +22,10 @@ type countedAgent struct {
 	changesSoon  atomic.Bool // the generation changes after the next list
 }
 
+func (a *countedAgent) RatedView() agent.RatedView {
+	return agent.RatedView{View: &agent.View{Members: a.Members()}}
+}
+
 func (a *countedAgent) Members() []*eventbus.Member {
 	a.lists.Add(1)
 	if a.changesSoon.Swap(false) {

@@ -108,6 +108,11 @@ func (p *Parts) Join(member, host int) {
 	p.Env.Reject(p.Table.OnJoin(p.At(), info))
 }
 
+// BeginWatch handles the push/pull of a new agent, which puts the remembered members in the view.
+func (p *Parts) BeginWatch() {
+	p.Table.MergeHandover(p.At(), &roster.PushPull{Rest: New(1).Table.WithHandover(0, new(swim.State), nil)})
+}
+
 // Depart makes a member left or failed.
 func (p *Parts) Depart(member int, left bool) {
 	m := p.Node.Members[Name(member)]
@@ -165,7 +170,8 @@ var noticeNames = map[effect.NoticeKind]string{
 }
 
 var recordNames = map[snapshot.RecordKind]string{
-	snapshot.RecordAlive: "alive", snapshot.RecordFailed: "failed", snapshot.RecordGone: "gone", snapshot.RecordClock: "clock",
+	snapshot.RecordAlive: "alive", snapshot.RecordFailed: "failed", snapshot.RecordGone: "gone",
+	snapshot.RecordLeft: "left", snapshot.RecordAbout: "about", snapshot.RecordKnownAt: "known-at", snapshot.RecordClock: "clock",
 	snapshot.RecordEventClock: "event clock", snapshot.RecordQueryClock: "query clock", snapshot.RecordEvent: "event",
 	snapshot.RecordEventsBefore: "before",
 }

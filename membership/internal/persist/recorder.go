@@ -4,6 +4,8 @@ package persist
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"serf/eventbus"
@@ -17,6 +19,10 @@ import (
 // events, as in HashiCorp Serf.
 const persistInterval = 500 * time.Millisecond
 
+// tagsInterval is the minimum time between two records of changed tags. Some
+// clusters publish their load in a tag, and each agent would write all those changes to its disk.
+const tagsInterval = time.Minute
+
 // Recorder emits the records of the snapshot.
 type Recorder struct {
 	env                 *env.Env
@@ -24,11 +30,14 @@ type Recorder struct {
 	clock, event, query uint64 // the latest times in the snapshot
 	eventsBefore        uint64 // all earlier user events are finished
 	due                 int64  // when to record the membership clock next
+
+	retagged map[string]*eventbus.Member // alive members whose tags are newer than the snapshot's
+	tagsAt   int64                       // when they may be recorded
 }
 
 // New returns a Recorder. Unless it is enabled, it emits no records.
 func New(e *env.Env, enabled bool) Recorder {
-	return Recorder{env: e, enabled: enabled, due: env.Never}
+	return Recorder{env: e, enabled: enabled, due: env.Never, retagged: make(map[string]*eventbus.Member)}
 }
 
 // Restore passes the clocks of the previous run to the functions, which return false for a time
@@ -71,23 +80,65 @@ func (w *Recorder) Record(r snapshot.Record) {
 	}
 }
 
-// RecordMember writes the change of a member's status or address.
+// RecordMember writes the change of a member's status, address or tags.
 //
-// The next run rejoins through these addresses. Failed members are kept, too: an agent that
+// The next run rejoins through these addresses. Departed members are kept, too: an agent that
 // restarts during an outage lists all its peers as failed.
-func (w *Recorder) RecordMember(change *eventbus.Change, clock lamport.Clock) {
+func (w *Recorder) RecordMember(now time.Time, change *eventbus.Change, clock lamport.Clock) {
+	if !w.recording() {
+		return
+	}
 	m := change.Member
+	delete(w.retagged, m.Name)
 	switch change.Type {
 	case eventbus.MemberJoin, eventbus.MemberUpdate:
-		if m.Status == eventbus.StatusAlive || m.Status == eventbus.StatusLeaving {
-			w.Record(snapshot.Record{Kind: snapshot.RecordAlive, Name: m.Name, Addr: m.Addr})
+		if m.Status != eventbus.StatusAlive && m.Status != eventbus.StatusLeaving {
+			break
 		}
-	case eventbus.MemberFailed:
-		w.Record(snapshot.Record{Kind: snapshot.RecordFailed, Name: m.Name, Addr: m.Addr})
-	case eventbus.MemberLeave, eventbus.MemberReap:
+		w.Record(snapshot.Record{Kind: snapshot.RecordAlive, Name: m.Name, Addr: m.Addr})
+		if change.Type == eventbus.MemberUpdate {
+			w.retagged[m.Name] = m
+		} else {
+			w.recordTagsOf(m)
+		}
+	case eventbus.MemberFailed, eventbus.MemberLeave:
+		for _, r := range snapshot.Departure(m, knownTags(m), now) {
+			w.Record(r)
+		}
+	case eventbus.MemberReap:
 		w.Record(snapshot.Record{Kind: snapshot.RecordGone, Name: m.Name})
 	}
 	w.RecordClock(clock)
+}
+
+func knownTags(m *eventbus.Member) map[string]string {
+	if m.Tags == nil {
+		return map[string]string{}
+	}
+	return m.Tags
+}
+
+func (w *Recorder) recordTagsOf(m *eventbus.Member) {
+	w.Record(snapshot.Record{Kind: snapshot.RecordAbout, Name: m.Name, About: &snapshot.About{Tags: knownTags(m)}})
+}
+
+// RecordTags writes the tags that have changed. It must also be called before the member stops.
+func (w *Recorder) RecordTags(at int64) {
+	for _, name := range slices.Sorted(maps.Keys(w.retagged)) {
+		w.recordTagsOf(w.retagged[name])
+	}
+	clear(w.retagged)
+	w.tagsAt = at + int64(tagsInterval)
+}
+
+// Fire writes the clock and the tags, if they are due.
+func (w *Recorder) Fire(at int64, clock lamport.Clock) {
+	if w.due <= at {
+		w.RecordClock(clock)
+	}
+	if len(w.retagged) > 0 && w.tagsAt <= at {
+		w.RecordTags(at)
+	}
 }
 
 // RecordClock writes the membership clock if it has advanced.
@@ -167,6 +218,7 @@ func (w *Recorder) SetBack(kind snapshot.RecordKind) {
 
 // Arm schedules the next record of the clock if it has advanced.
 func (w *Recorder) Arm(at int64, clock lamport.Clock) {
+	w.tagsAt = max(w.tagsAt, at)
 	switch {
 	case !w.recording() || snapshot.ClockRecord(snapshot.RecordClock, clock).LTime <= w.clock:
 		w.due = env.Never
@@ -175,5 +227,10 @@ func (w *Recorder) Arm(at int64, clock lamport.Clock) {
 	}
 }
 
-// Deadline returns when RecordClock must be called.
-func (w *Recorder) Deadline() int64 { return w.due }
+// Deadline returns when Fire must be called.
+func (w *Recorder) Deadline() int64 {
+	if len(w.retagged) > 0 {
+		return min(w.due, w.tagsAt)
+	}
+	return w.due
+}

@@ -24,17 +24,18 @@ func TestMemberEventsAreRecordedUntilTheLeave(t *testing.T) {
 		state  env.State
 		want   string
 	}{
-		{eventbus.MemberJoin, eventbus.StatusAlive, env.Alive, "record alive a, record clock 4"},
+		{eventbus.MemberJoin, eventbus.StatusAlive, env.Alive, "record alive a, record about a, record clock 4"},
 		{eventbus.MemberUpdate, eventbus.StatusLeaving, env.Alive, "record alive a, record clock 4"},
 		{eventbus.MemberUpdate, eventbus.StatusFailed, env.Alive, "record clock 4"},
-		{eventbus.MemberFailed, eventbus.StatusFailed, env.Alive, "record failed a, record clock 4"},
+		{eventbus.MemberFailed, eventbus.StatusFailed, env.Alive, "record failed a, record about a, record clock 4"},
+		{eventbus.MemberLeave, eventbus.StatusLeft, env.Alive, "record left a, record about a, record clock 4"},
 		{eventbus.MemberReap, eventbus.StatusFailed, env.Alive, "record gone a, record clock 4"},
 		{eventbus.MemberJoin, eventbus.StatusAlive, env.Leaving, "record clock 4"},
 		{eventbus.MemberJoin, eventbus.StatusAlive, env.Shutdown, ""},
 	} {
 		p := recording()
 		p.Env.SetState(tt.state)
-		p.Recorder.RecordMember(&eventbus.Change{Type: tt.typ, Member: &eventbus.Member{Name: "a", Status: tt.status}}, lamport.ClockAt(5))
+		p.Recorder.RecordMember(p.Now, &eventbus.Change{Type: tt.typ, Member: &eventbus.Member{Name: "a", Status: tt.status}}, lamport.ClockAt(5))
 		testutil.Want(t, fmt.Sprint(tt), p.Did(), tt.want)
 	}
 }
@@ -92,13 +93,15 @@ func TestEachAdvanceOfTheClockGetsItsOwnDelay(t *testing.T) {
 
 func TestRecordsHaveWhatTheNextRunNeeds(t *testing.T) {
 	p, m, e := recording(), &eventbus.Member{Name: "a", Addr: parttest.Addr(5), Status: eventbus.StatusAlive}, &eventbus.Event{LTime: 3, Name: "e", Coalesce: true}
-	p.Recorder.RecordMember(&eventbus.Change{Type: eventbus.MemberJoin, Member: m}, lamport.ClockAt(1))
-	p.Recorder.RecordMember(&eventbus.Change{Type: eventbus.MemberFailed, Member: m}, lamport.ClockAt(1))
+	p.Recorder.RecordMember(p.Now, &eventbus.Change{Type: eventbus.MemberJoin, Member: m}, lamport.ClockAt(1))
+	p.Recorder.RecordMember(p.Now, &eventbus.Change{Type: eventbus.MemberFailed, Member: m}, lamport.ClockAt(1))
 	p.Recorder.RecordEvent(e, 0, true, 9)
 	p.Recorder.SetBack(snapshot.RecordQueryClock)
 	var got []snapshot.Record
 	for x := p.Env.Next(); x != nil; x = p.Env.Next() {
-		got = append(got, *x.Record)
+		if x.Record.Kind != snapshot.RecordAbout {
+			got = append(got, *x.Record)
+		}
 	}
 	testutil.WantList(t, "records", got,
 		snapshot.Record{Kind: snapshot.RecordAlive, Name: "a", Addr: m.Addr},

@@ -13,22 +13,21 @@ import (
 // the names fit. If all responses named all, those of a large cluster would be ten times as long.
 const absentRepeats = 8
 
-// absent returns the sorted names of the members that have failed or are lost, and of those that
-// have left.
+// absent returns the sorted names of the members that have failed, and of those that have left.
 func (qs *Service) absent() (failed, left []string) {
-	failed = qs.lost.LostNames()
-	if qs.table.Present() < qs.table.Len() {
-		for m := range qs.table.All {
-			switch m.Status {
-			case eventbus.StatusFailed:
-				failed = append(failed, m.Name)
-			case eventbus.StatusLeft:
-				left = append(left, m.Name)
-			}
+	remembered := qs.table.AllRemembered()
+	if qs.table.Present() == qs.table.Len() && len(remembered) == 0 {
+		return nil, nil
+	}
+	for _, m := range slices.Concat(qs.table.List(), remembered) {
+		switch m.Status {
+		case eventbus.StatusFailed:
+			failed = append(failed, m.Name)
+		case eventbus.StatusLeft:
+			left = append(left, m.Name)
 		}
 	}
-	slices.Sort(failed)
-	return failed, left
+	return union(failed), union(left)
 }
 
 // nameAbsent adds the local member's share of the absent members to a response.

@@ -7,6 +7,8 @@ import (
 
 	"serf/eventbus"
 	"serf/membership/internal/env"
+	"serf/membership/internal/parttest"
+	"serf/membership/snapshot"
 	"serf/sim/testutil"
 	"serf/swim"
 )
@@ -25,14 +27,16 @@ func TestLastMemberNamesAbsentOnesAfterItHasLeft(t *testing.T) {
 }
 
 func TestResponsesShareTheNamesOfAbsentMembers(t *testing.T) {
-	s := newScene(t, 19, withKeys)
+	var r0 snapshot.Recovered
+	for i := range 40 {
+		r0.Failed = append(r0.Failed, snapshot.JoinTarget{Name: fmt.Sprint("x", 49-i), Addr: parttest.Addr(100 + i)})
+	}
+	s := newScene(t, 19, withKeys, func(c *env.Settings) { c.Recovered = &r0 })
 	for _, name := range []string{"a", "b"} { // they precede m0
 		s.Table.OnJoin(0, &swim.Info{Name: name})
 	}
 	s.Table.OnDeparture(0, "b", true, nil)
-	for i := range 40 {
-		*s.lost = append(*s.lost, fmt.Sprint("x", 49-i))
-	}
+	s.BeginWatch()
 	s.receive("m1", 1, eventbus.QueryListKeys, nil)
 	r := s.keyResponse()
 	testutil.Want(t, "list: Absent", r.Absent, 41)
@@ -54,8 +58,10 @@ func TestNumberOfUnnamedMembersIsNotNegative(t *testing.T) {
 }
 
 func TestResponseNamesAbsentMembersOfAllKinds(t *testing.T) {
-	s := newScene(t, 6, withKeys)
-	*s.lost = lostNames{"x"}
+	s := newScene(t, 6, withKeys, func(c *env.Settings) {
+		c.Recovered = &snapshot.Recovered{Failed: []snapshot.JoinTarget{{Name: "x", Addr: parttest.Addr(9)}}}
+	})
+	s.BeginWatch()
 	for i := 2; i <= 5; i++ {
 		s.Depart(i, i%2 == 1)
 	}

@@ -29,7 +29,7 @@ func newService(t *testing.T) (*Service, *membertest.Network) {
 	table.OnJoin(0, &swim.Info{Name: "n1", Addr: membertest.Addr(2)})
 	cfg, recorder := &env.Settings{Queries: eventbus.DefaultQuery()}, persist.New(&e, false)
 	cfg.Queries.Name, cfg.Queries.Source = e.Name(), e.Addr()
-	qs, err := New(cfg, &e, detector{}, &table, &gossip, nil, &recorder, nil)
+	qs, err := New(cfg, &e, detector{}, &table, &gossip, nil, &recorder)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package query_test
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -15,22 +14,17 @@ import (
 	"serf/swim"
 )
 
-type lostNames []string
-
-func (l lostNames) LostNames() []string { return slices.Clone(l) }
-
 type scene struct {
 	*parttest.Parts
-	t    *testing.T
-	qs   *query.Service
-	lost *lostNames
+	t  *testing.T
+	qs *query.Service
 }
 
 func newScene(t *testing.T, members int, changes ...func(*env.Settings)) scene {
-	p, lost := parttest.New(members, changes...), new(lostNames)
-	qs, err := query.New(&p.Settings, &p.Env, &p.Node, &p.Table, &p.Gossip, &p.Events, &p.Recorder, lost)
+	p := parttest.New(members, changes...)
+	qs, err := query.New(&p.Settings, &p.Env, &p.Node, &p.Table, &p.Gossip, &p.Events, &p.Recorder)
 	testutil.Want(t, "error", err, nil)
-	return scene{p, t, qs, lost}
+	return scene{p, t, qs}
 }
 
 func key(i int) []byte { return fmt.Appendf(nil, "%016d", i) }

@@ -17,7 +17,7 @@ type scene struct {
 
 func newScene(members int, changes ...func(*env.Settings)) scene {
 	p := parttest.New(members, changes...)
-	rc := reconnect.New(&p.Settings, &p.Env, &p.Node, &p.Table, &p.Gossip, &p.Recorder)
+	rc := reconnect.New(&p.Settings, &p.Env, &p.Node, &p.Table, &p.Gossip)
 	return scene{p, &rc}
 }
 
@@ -40,6 +40,7 @@ func (s scene) run(d time.Duration) {
 		for i := range changes {
 			s.rc.OnMemberChange(s.Now, &changes[i].Change)
 		}
+		s.rc.Arm(s.At())
 		s.rc.FireRejoin(s.Now)
 		s.rc.FireReconnect(s.Now)
 		s.rc.FireSeek(s.Now)

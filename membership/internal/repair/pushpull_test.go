@@ -6,6 +6,7 @@ import (
 
 	"serf/membership/internal/delivery"
 	"serf/membership/internal/env"
+	"serf/membership/internal/parttest"
 	"serf/sim/testutil"
 	"serf/swim"
 )
@@ -18,7 +19,11 @@ func TestInvalidUserStatesAreCounted(t *testing.T) {
 	testutil.Want(t, "malformed: no state", s.rp.MergeStatuses(s.Now, []byte{2}, false) == nil, true)
 	testutil.Want(t, "malformed: counters", s.Counted(), "StateMalformed")
 	testutil.Want(t, "malformed: effects", s.Did(), "log dropped")
-	state := s.rp.MergeStatuses(s.Now, newScene(20).rp.WithUserState(s.Now, &swim.State{Members: s.Node.View().Members}).User, false)
+	peer := newScene(20)
+	for i := 2; i < 20; i++ { // the time 0 would not be stored
+		peer.Table.OnJoinIntent(0, 1, parttest.Name(i))
+	}
+	state := s.rp.MergeStatuses(s.Now, peer.rp.WithUserState(s.Now, &swim.State{Members: s.Node.View().Members}).User, false)
 	testutil.Want(t, "too many intents: counters", s.Counted(), "JoinStale×2 IntentStored×16 IntentFull×2")
 	testutil.Want(t, "too many intents: effects", s.Did(), "log dropped")
 	s.rp.MergeEvents(s.Now, state, delivery.MergeOptions{})

@@ -83,6 +83,7 @@ func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (
 	}
 	r := t.find(name)
 	if r == nil {
+		t.correctMemory(now, name, i, prune)
 		return t.storeIntent(name, i)
 	}
 	if name == t.local && t.env.State() == env.Alive && ltime >= t.ltime(r) {
@@ -96,6 +97,9 @@ func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (
 	if ltime <= t.ltime(r) {
 		// A late copy of an old leave must not affect a member that has joined again since.
 		t.env.Stats.LeaveStale++
+		if prune && t.prunes.takeOvertaken(name, ltime) {
+			t.noteRefutedPrune(now, r)
+		}
 		return false, nil
 	}
 	r = t.edit(r)
@@ -138,6 +142,7 @@ func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record)
 		return false, eventbus.ErrLTime
 	}
 	if r == nil {
+		t.correctMemory(now, name, intent{ltime: ltime}, false)
 		return t.storeIntent(name, intent{ltime: ltime, at: now})
 	}
 	last := t.ltime(r)
@@ -151,7 +156,11 @@ func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record)
 		t.setLeaveLTime(r, min(last, ltime-1))
 	}
 	t.setLTime(r, ltime, false)
-	t.cancelPrune(r)
+	if t.cancelPrune(r) && r.member.Status == eventbus.StatusLeaving {
+		t.noteRefutedPrune(now, r)
+	} else if r.member.Status == eventbus.StatusAlive && last != 0 && name != t.local {
+		t.prunes.noteRenewal(r.member.Name, last)
+	}
 	if r.member.Status == eventbus.StatusLeaving {
 		t.setStatus(t.edit(r), eventbus.StatusAlive)
 	}
@@ -201,7 +210,10 @@ func (t *Table) mergeLeft(now int64, ltime uint64, name string) error {
 	leaveIsKnown := r != nil &&
 		(r.member.Status == eventbus.StatusLeft || r.member.Status == eventbus.StatusLeaving)
 	if !leaveIsKnown {
-		_, err := t.applyLeaveIntent(now, intent{leave: true, inferred: true, ltime: Later(ltime), at: now}, name, false)
+		isNew, err := t.applyLeaveIntent(now, intent{leave: true, inferred: true, ltime: Later(ltime), at: now}, name, false)
+		if isNew && r == nil && !t.memory.isCurrent { // it has left while the local member was down
+			t.removals = t.removals.with(name)
+		}
 		return err
 	}
 	if ltime <= t.ltime(r) {

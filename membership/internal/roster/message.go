@@ -26,6 +26,8 @@ type PushPull struct {
 	// Events contains the peer's latest user events.
 	Events     []*wire.EventSlot
 	QueryLTime uint64
+	// Rest follows the user state: see handoverMark.
+	Rest []byte
 }
 
 // StatusLTime is the Lamport time of the last intent about a member.
@@ -102,6 +104,9 @@ func DecodePushPull(b []byte, known *Syncer) (*PushPull, error) {
 	}
 	if err := d.Err(); err != nil {
 		return nil, err
+	}
+	if rest := d.R.Rest(); len(rest) > 0 {
+		s.Rest = rest
 	}
 	return s, nil
 }

@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"slices"
 	"time"
 
 	"serf/eventbus"
@@ -16,6 +17,9 @@ const (
 	donePrunesMax = 1024
 	// pruneRepeatInterval is the minimum time between two repetitions of a prune.
 	pruneRepeatInterval = int64(30 * time.Second)
+	// refutedPruneTime is how long a prune outlasts its refutation. Scripts that shrink a cluster
+	// prune a member first and stop it afterwards.
+	refutedPruneTime = int64(2 * time.Minute)
 )
 
 // prunes holds the members that an operator asked to remove.
@@ -23,6 +27,29 @@ type prunes struct {
 	deadlines map[uint32]int64 // of pending prunes, by member number
 	queue     []pendingPrune   // earliest first; obsolete if deadlines differs
 	done      map[string]donePrune
+	refuted   map[string]int64 // until when a departure completes the prune that the member has refuted
+	// renewals are the latest join intents of members that were alive and had sent one before. Each
+	// may be a refutation that has overtaken its prune.
+	renewals []renewal
+}
+
+type renewal struct {
+	name  string
+	after uint64 // Lamport time of the member's previous intent
+}
+
+// renewalsMax is the number of renewals that are kept. Each is needed only for about a second.
+const renewalsMax = 64
+
+func (p *prunes) noteRenewal(name string, after uint64) {
+	p.renewals = append(p.renewals[max(len(p.renewals)+1-renewalsMax, 0):], renewal{name, after})
+}
+
+// takeOvertaken reports whether a stale prune is new here, and concerns the present run of a member.
+func (p *prunes) takeOvertaken(name string, ltime uint64) bool {
+	n := len(p.renewals)
+	p.renewals = slices.DeleteFunc(p.renewals, func(r renewal) bool { return r.name == name && r.after < ltime })
+	return len(p.renewals) < n
 }
 
 type pendingPrune struct {
@@ -41,9 +68,14 @@ type donePrune struct {
 	repeatAt int64  // the prune is not repeated before this time
 }
 
+func (p *prunes) isPending(id uint32) bool {
+	_, pending := p.deadlines[id]
+	return pending
+}
+
 // cancel cancels the pending prune of a member, and reports whether there was one.
 func (p *prunes) cancel(id uint32) bool {
-	_, pending := p.deadlines[id]
+	pending := p.isPending(id)
 	delete(p.deadlines, id)
 	return pending
 }
@@ -98,12 +130,28 @@ func (t *Table) prune(now int64, r *record) {
 	}
 }
 
-// cancelPrune cancels the prune of a member that refuted its leave.
-func (t *Table) cancelPrune(r *record) {
+// noteRefutedPrune notes that r is running although it was pruned.
+func (t *Table) noteRefutedPrune(now int64, r *record) {
+	if t.prunes.refuted == nil {
+		t.prunes.refuted = make(map[string]int64)
+	}
+	t.prunes.refuted[r.member.Name] = now + refutedPruneTime
+}
+
+// takeRefutedPrune reports whether a departure of r now completes a prune.
+func (t *Table) takeRefutedPrune(now int64, r *record) bool {
+	until, isRefuted := t.prunes.refuted[r.member.Name]
+	delete(t.prunes.refuted, r.member.Name)
+	return isRefuted && now < until
+}
+
+// cancelPrune cancels the prune of a member that refuted its leave, and reports whether there was one.
+func (t *Table) cancelPrune(r *record) bool {
 	cancelled := t.prunes.cancel(r.id)
 	if cancelled {
 		t.env.Stats.PruneCancelled++
 	}
+	return cancelled
 }
 
 // firePrunes removes the members whose deadline has passed. A member that is still leaving, but

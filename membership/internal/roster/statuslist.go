@@ -37,9 +37,14 @@ func (y *Syncer) encodeStatuses(omit func(r *record) bool) *statusList {
 			}
 		}
 	}
-	list.encoded = msgpack.AppendMap(y.t.shared.statusBuffer(y.t.names.bytes+statusBytesMax*y.t.count+5), list.len)
+	// The Lamport time 0 changes no status in any program. It only says that the name is known.
+	remembered := y.t.AllRemembered()
+	list.encoded = msgpack.AppendMap(y.t.shared.statusBuffer(y.t.names.bytes+statusBytesMax*y.t.count+5), list.len+len(remembered))
 	for r := range y.t.each {
 		list.encoded = y.appendStatus(list, r, omit)
+	}
+	for _, m := range remembered {
+		list.encoded = msgpack.AppendUint(msgpack.AppendRawString(list.encoded, m.Name), 0)
 	}
 	if y.t.leaving == 0 {
 		list, y.t.statuses = y.t.shared.shareStatuses(list)

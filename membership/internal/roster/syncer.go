@@ -101,6 +101,9 @@ func (y *Syncer) Merge(now int64, received *PushPull) (last error) {
 		}
 		var err error
 		r := y.recordOf(&m)
+		if r == nil && m.LTime == 0 {
+			continue // the peer may only remember it
+		}
 		missedOwnIntent := r != nil && m.Name == y.t.local && m.LTime > y.t.ltime(r)
 		if missedOwnIntent && y.t.env.State() == env.Alive {
 			err = y.t.reassert(now, m.LTime)

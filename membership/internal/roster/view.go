@@ -141,7 +141,14 @@ func (t *Table) HasAddr(addr netip.AddrPort) bool {
 func (t *Table) LTime(name string) uint64 { return t.ltime(t.find(name)) }
 
 // Sums returns hashes of the last intents of the alive and leaving members, and of the failed ones.
-func (t *Table) Sums() (intents uint64, failed uint32) { return t.sums.intents, uint32(t.sums.failed) }
+// Those include the remembered ones and the watch, so that push/pulls follow if a peer knows better.
+func (t *Table) Sums() (intents uint64, failed uint32) {
+	sum := t.sums.failed + t.memory.watch.id + t.memory.asked
+	if t.memory.isCurrent {
+		sum += t.memory.failedSum
+	}
+	return t.sums.intents, uint32(sum)
+}
 
 // Generation increases with every change of a member.
 func (t *Table) Generation() uint64 { return t.generation }

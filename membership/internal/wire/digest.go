@@ -6,8 +6,8 @@ import "encoding/binary"
 // that members notice within seconds when they differ, whatever the cause.
 type Digest struct {
 	Members uint64 // hash of the members that have not departed, with their last intents
-	// Failed is a hash of the failed members. It may differ for good: a member does not learn of
-	// failures from before its join.
+	// Failed is a hash of the failed members. It may differ for good: older programs do not hand
+	// over the failures from before a join.
 	Failed   uint32
 	Events   uint64 // hash of the user events in the range
 	From, To uint64 // range of their Lamport times, without To

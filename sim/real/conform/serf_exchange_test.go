@@ -19,7 +19,10 @@ var exchangeChecks = []check{
 		"The keys of a user state are sorted, and its values have the shortest forms.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
 			s := p.pushPull(a, false, nil, p.self(1))
-			t.equal("bytes", s.user, serfState(decodeAs[serfStateFields](s.user[1:])))
+			var fields serfStateFields
+			n, err := decode(s.user[1:], &fields) // other bytes may follow
+			t.must(err, "decode the user state")
+			t.equal("bytes", s.user[:1+n], serfState(fields))
 		}},
 	{"8.1", "state-lists-every-member", wire, inUserState,
 		"StatusLTimes has an entry for each member, also for a failed one.", func(t *trial) {

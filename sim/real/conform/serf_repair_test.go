@@ -238,12 +238,13 @@ var repairChecks = []check{
 			t.equal("members", p.askDigest(a, 1, 1).members, a.memberSum())
 		}},
 	{"20", "digest-sums-the-failed", extension, inHashes,
-		"In a Digest, failed is the lowest 32 bits of the sum of the hashes of the failed members.", func(t *trial) {
+		"In a Digest, failed is the lowest 32 bits of the sum of the hashes of the failed members and the watch.", func(t *trial) {
 			a, p := t.cluster()
 			p.addMember(a, "x", tags(nil))
 			p.send(a, message(typeDead, failureReport{1, "x", p.name}))
 			a.awaitStatus("x", "failed")
-			t.equal("failed", p.askDigest(a, 1, 1).failed, uint32(mix(fnv([]byte("x")))))
+			watch := watchOf(p.pushPull(a, false, nil, p.self(1)).user)
+			t.equal("failed", p.askDigest(a, 1, 1).failed, uint32(mix(fnv([]byte("x")))+watch))
 		}},
 	{"20", "comparison-returns-what-differs", extension, inComparison,
 		"The reply to a comparison is a push/pull with the members of a range only if its sum differs.", func(t *trial) {

@@ -17,6 +17,9 @@ import (
 const (
 	// startWait is how long an agent looks for a current table before it uses that in its file.
 	startWait = 10 * time.Second
+	// aloneWait is how long an agent without a file and without peers waits to be found. It may be
+	// the only seed, whose cluster pings it within about a second.
+	aloneWait = 3 * time.Second
 	// repairInterval is the time between comparisons with a random member.
 	repairInterval = 30 * time.Second
 	// fanout is the number of members that a catch-up asks first, and the average number of members
@@ -93,6 +96,9 @@ func (s *Store) keepCurrent(ctx context.Context) {
 		defer time.AfterFunc(startWait, s.setUsable).Stop()
 	}
 	view, backoff := s.agent.View(), viewDelay
+	if !s.hadFile && len(s.others()) == 0 {
+		view, _ = s.awaitArrivals(ctx, view, s.openedAt.Add(aloneWait))
+	}
 	due := time.Now().Add(rand.N(repairInterval))
 	for ctx.Err() == nil {
 		if !s.current.isSet() {

@@ -36,12 +36,13 @@ const (
 
 // Store is the part of an agent that has the values. It is safe for concurrent use.
 type Store struct {
-	agent   *agent.Agent
-	link    *runlink.Values
-	log     *journal.Journal
-	disk    *disk // nil: the values are in memory only
-	hadFile bool
-	scripts atomic.Pointer[runlink.ValueScripts]
+	agent    *agent.Agent
+	link     *runlink.Values
+	log      *journal.Journal
+	disk     *disk // nil: the values are in memory only
+	hadFile  bool
+	openedAt time.Time
+	scripts  atomic.Pointer[runlink.ValueScripts]
 
 	following sync.Once
 	readyBy   atomic.Pointer[time.Time] // when reads stop waiting for usable; nil until follow
@@ -96,7 +97,7 @@ func (l latch) await(ctx context.Context, timeout time.Duration) {
 // members until a stops. Call it in [agent.Config.OnStart]: until then, other members would take
 // the agent for one that does not support values. Call Run next.
 func Open(a *agent.Agent, snapshotPath string, log *journal.Journal) *Store {
-	s := &Store{agent: a, link: a.ForValues(), log: log, usable: newLatch(), current: newLatch()}
+	s := &Store{agent: a, link: a.ForValues(), log: log, openedAt: time.Now(), usable: newLatch(), current: newLatch()}
 	var t valuetable.Table
 	if snapshotPath != "" {
 		s.disk = newDisk(snapshotPath+suffix, a.Name(), log, func() valuetable.Table { return s.state.Load().table })

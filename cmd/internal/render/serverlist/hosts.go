@@ -80,16 +80,13 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		known := h.Known[name]
 		objection, isInView := objections[name]
 		wasPruned := known.connection == v.Connection
-		// An agent forgets failed members when it restarts. That must not end alerts about a dead
-		// host, or take the name of a host that is only cut off.
+		// An agent without a snapshot forgets failed members when it restarts. That must not end
+		// alerts about a dead host, or take the name of a host that is only cut off.
 		isStillFailed := now.Sub(known.FailedAt) < ReserveAfter && !occupied[known.Addr]
 		// A failed member that leaves was forced to, and is not restarting.
 		hasFailed := !known.FailedAt.IsZero() || isForced[name]
 		mayRestart := !hasFailed && now.Sub(known.Seen) < membership.RestartWithin && !isAliveAt[known.Addr.Addr()]
-		// An agent that has restarted does not learn of the members that had left before.
-		// Nor does it learn of those that failed while it was down, which only its snapshot names.
-		isStillLost := v.Lost[name] && now.Sub(known.Seen) < ReserveAfter && !occupied[known.Addr]
-		mayBeForgotten := !v.Removed[name] && (isStillFailed || isStillLost || v.mayBeJoining(now, known.Seen))
+		mayBeForgotten := !v.Removed[name] && (isStillFailed || v.mayBeJoining(now, known.Seen))
 		mayReturn := !wasPruned && (mayRestart || mayBeForgotten)
 		if !isInView && !mayReturn {
 			objection = "it is no longer a member"

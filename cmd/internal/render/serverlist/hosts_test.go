@@ -42,14 +42,9 @@ func TestHosts(t *testing.T) {
 			{view: "restarted a c -a", want: "a b c"}, {view: "restarted a,failed c -a", want: "a b c"},
 		},
 		"fails while the agent is down": {
-			{view: "restarted b c ?a", after: membership.RestartWithin, want: "a b c"},
-			{view: "restarted b c ?a", after: ReserveAfter, want: "b c"},
+			{view: "restarted a,failed b c", after: membership.RestartWithin, want: "a b c"},
+			{view: "restarted b c", after: ReserveAfter, want: "b c"},
 		},
-		"lost and removed": {
-			{view: "restarted b c ?a", after: membership.RestartWithin, want: "a b c"},
-			{view: "restarted b c ?a -a", after: membership.RestartWithin, want: "b c"},
-		},
-		"lost and replaced":        {{view: "restarted b c d,@a ?a", after: membership.RestartWithin, want: "b c d"}},
 		"last peers are removed":   {{view: "a,failed b,failed c,failed", want: "a b c"}, {view: "restarted -a -b", want: "c"}},
 		"leaves unseen to restart": {{view: "restarted b c -a", want: "a b c"}, {view: "restarted b c -a", after: membership.RestartWithin, want: "b c"}},
 		"alone for good":           {{view: "restarted", after: ForgetAfter, want: ""}},

@@ -35,14 +35,14 @@ func addrOf(name string) netip.AddrPort {
 }
 
 // parseView reads a text such as "doubtful a b,failed,drained c,@a". A member is alive and up
-// unless a word says otherwise; @a gives it the address of a. The word -a reports a as removed, and
-// ?a as lost. The agent has a member of its own.
+// unless a word says otherwise; @a gives it the address of a. The word -a reports a as removed.
+// The agent has a member of its own.
 func parseView(text string) View {
 	if text == "away" {
 		return View{}
 	}
 	v := View{Trusted: true, Connection: 1, Members: []Member{{Name: "lb", Addr: addrOf("lb"), Status: "alive", Excluded: true}}}
-	v.Removed, v.Lost = map[string]bool{}, map[string]bool{}
+	v.Removed = map[string]bool{}
 	for word := range strings.FieldsSeq(text) {
 		switch word {
 		case "doubtful":
@@ -58,10 +58,6 @@ func parseView(text string) View {
 		parts := strings.Split(word, ",")
 		if name, isRemoved := strings.CutPrefix(word, "-"); isRemoved {
 			v.Removed[name] = true
-			continue
-		}
-		if name, isLost := strings.CutPrefix(word, "?"); isLost {
-			v.Lost[name] = true
 			continue
 		}
 		m := Member{Name: parts[0], Addr: addrOf(word), Status: "alive", Tags: tagsOf["up"]}

@@ -62,7 +62,6 @@ func (h *Hosts) steadyFor(now time.Time) time.Duration {
 	f := forecast{now, steadyMax}
 	for _, known := range h.Known { //order-free: finds a minimum
 		f.add(known.FailedAt, ReserveAfter)
-		f.add(known.Seen, ReserveAfter)
 		f.add(known.Seen, membership.RestartWithin)
 		f.add(known.Seen, ForgetAfter) // see View.mayBeJoining
 	}

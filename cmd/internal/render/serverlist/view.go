@@ -74,8 +74,6 @@ type View struct {
 	// Removed has the members that the agent knows to have left or been pruned, even if it never
 	// listed them. It says nothing about those in Members, which may have returned.
 	Removed map[string]bool
-	// Lost has the members of the agent's snapshot that it has not reached since its start.
-	Lost map[string]bool
 }
 
 // Member is a member of a View.

@@ -98,7 +98,7 @@ func (s *Relay) recordStart(q *wire.Request) {
 }
 
 func (s *Relay) findMember(name string) *eventbus.Member {
-	members := s.agent.View().Members
+	members := s.agent.View().Known()
 	i, found := slices.BinarySearchFunc(members, name, func(m *eventbus.Member, name string) int {
 		return strings.Compare(m.Name, name)
 	})

@@ -1,0 +1,169 @@
+package roster_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"serf/membership/internal/env"
+	"serf/membership/internal/parttest"
+	"serf/membership/internal/roster"
+	"serf/membership/internal/wire"
+	"serf/membership/snapshot"
+	"serf/sim/testutil"
+	"serf/swim"
+)
+
+const day = 24 * time.Hour
+
+// agentAt returns a member at the given time. Unless knownAt is 0, it has a snapshot of that time
+// with the given alive members.
+func agentAt(at, knownAt time.Duration, alive ...int) *parttest.Parts {
+	start := parttest.New(1).Now
+	p := parttest.New(2, func(c *env.Settings) {
+		c.ReconnectTimeout, c.TombstoneTimeout, c.IntentsMax = day, day, 1<<16
+		if knownAt != 0 {
+			c.Recovered = &snapshot.Recovered{KnownAt: start.Add(knownAt)}
+			for _, i := range append(alive, 0) {
+				c.Recovered.Alive = append(c.Recovered.Alive, parttest.Target(i))
+			}
+		}
+	})
+	p.Wait(at)
+	return p
+}
+
+func userState(p *parttest.Parts, request []byte) []byte {
+	y := roster.NewSyncer(&p.Table, func(string) bool { return false })
+	user := y.Encode(p.At(), wire.Clocks{Member: p.Table.Time()}, []byte{0x90})
+	return p.Table.WithHandover(p.At(), &swim.State{User: user}, request)
+}
+
+func merge(t testing.TB, p *parttest.Parts, user []byte) (asks bool) {
+	y := roster.NewSyncer(&p.Table, func(string) bool { return false })
+	s, err := y.Decode(user)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = y.Merge(p.At(), s)
+	return p.Table.MergeHandover(p.At(), s) != ""
+}
+
+// pushPull runs one from a to b, and the one back if b asks for it.
+func pushPull(t testing.TB, a, b *parttest.Parts) {
+	request := userState(a, nil)
+	reply := userState(b, request)
+	asks := merge(t, b, request)
+	if merge(t, a, reply) {
+		t.Error("the reply has a better watch, but no list")
+	}
+	if asks {
+		pushPull(t, b, a)
+	}
+}
+
+func TestBetterListWinsInBothDirections(t *testing.T) {
+	running := func(since time.Duration) *parttest.Parts {
+		p := agentAt(0, 0)
+		p.Wait(-since)
+		p.BeginWatch()
+		p.Wait(since)
+		p.Join(9, 9)
+		p.Depart(9, false)
+		return p
+	}
+	for name, tt := range map[string]struct {
+		peer     func() *parttest.Parts
+		want     string
+		contacts bool // it keeps m5
+	}{
+		"has run all night":          {func() *parttest.Parts { return running(day) }, "m9 failed", false},
+		"has forgotten an hour ago":  {func() *parttest.Parts { return running(time.Hour) }, "m9 failed", true},
+		"has forgotten a minute ago": {func() *parttest.Parts { return running(time.Minute) }, "m5 failed", true},
+		"has a new disk":             {func() *parttest.Parts { return agentAt(0, 0) }, "m5 failed", true},
+		"has an older snapshot":      {func() *parttest.Parts { return agentAt(0, -9*time.Hour, 6) }, "m5 failed", true},
+		"has a newer snapshot":       {func() *parttest.Parts { return agentAt(0, -7*time.Hour, 6) }, "m6 failed", false},
+	} {
+		for _, isDialled := range []bool{false, true} {
+			p, peer := agentAt(0, -8*time.Hour, 5), tt.peer()
+			if isDialled {
+				pushPull(t, peer, p)
+			} else {
+				pushPull(t, p, peer)
+			}
+			what := fmt.Sprint("the peer ", name, ", ", isDialled)
+			testutil.Want(t, what, remembered(p), tt.want)
+			testutil.Want(t, what+": contacts", p.Table.IsLost("m5"), tt.contacts)
+			testutil.Want(t, what+": spreads", peer.Table.IsLost("m5"), tt.want == "m5 failed")
+		}
+	}
+}
+
+func TestHandoversDoNotKeepAMemberForEver(t *testing.T) {
+	last := agentAt(0, 0)
+	last.Join(9, 9)
+	last.Depart(9, false)
+	for at := time.Hour; at < 2*day; at += time.Hour {
+		next := agentAt(at, 0)
+		last.Wait(at - time.Duration(last.At()))
+		pushPull(t, next, last)
+		testutil.Want(t, fmt.Sprint("after ", at), next.Table.IsLost("m9"), at <= day)
+		last = next
+	}
+}
+
+func TestMemberThatIsBeingPrunedIsNotHandedOver(t *testing.T) {
+	peer, p := agentAt(0, 0), agentAt(0, 0)
+	peer.Join(8, 8)
+	peer.Join(9, 9)
+	_, _ = peer.Table.OnLeaveIntent(peer.At(), 50, "m9", true)
+	peer.Depart(8, false)
+	peer.Depart(9, false)
+	testutil.Want(t, "the peer still has it", peer.Table.Member("m9") != nil, true)
+	pushPull(t, p, peer)
+	testutil.Want(t, "remembered", remembered(p), "m8 failed")
+}
+
+func TestDamagedHandoverAddsNoWrongMember(t *testing.T) {
+	peer := agentAt(0, 0)
+	peer.Join(9, 9)
+	peer.Depart(9, false)
+	request := userState(agentAt(0, 0), nil)
+	reply := userState(peer, request)
+	for n := len(userState(peer, nil)) - 20; n < len(reply); n++ {
+		p := agentAt(0, 0)
+		if s, err := roster.DecodePushPull(reply[:n], nil); err == nil {
+			p.Table.MergeHandover(0, s)
+		}
+		testutil.Want(t, fmt.Sprint(n, " bytes"), remembered(p), "")
+	}
+}
+
+// BenchmarkHandover joins a peer with 5,000 departed members, half of which have failed.
+func BenchmarkHandover(b *testing.B) {
+	peer := agentAt(0, 0)
+	for i := range 5000 {
+		tags := map[string]string{"role": "web", "zone": fmt.Sprint("eu-west-1", i%3), "port_http": "8080", "version_http": "v1.24.3", "size": "large", "id": fmt.Sprintf("i-%017x", i)}
+		info := &swim.Info{Name: fmt.Sprintf("ip-10-0-%03d-%03d", i>>8, i&255), Addr: parttest.Addr(i + 9), Meta: wire.AppendTags(nil, 5, tags), Versions: swim.Versions{1, 5, 2, 2, 5, 5}}
+		_ = peer.Table.OnJoin(0, info)
+		_, _ = peer.Table.OnJoinIntent(0, uint64(i+1), info.Name)
+		peer.Table.OnDeparture(0, info.Name, i%2 == 0, nil)
+	}
+	peer.BeginWatch()
+	request := userState(agentAt(0, 0), nil)
+	reply, plain := userState(peer, request), userState(peer, nil)
+	b.Run("send", func(b *testing.B) {
+		for b.Loop() {
+			userState(peer, request)
+		}
+		b.ReportMetric(float64(len(reply)-len(plain)), "B/list")
+		b.ReportMetric(float64(len(plain)), "B/rest")
+	})
+	for name, user := range map[string][]byte{"take": reply, "merge-without-list": plain} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				merge(b, agentAt(0, 0), user)
+			}
+		})
+	}
+}
