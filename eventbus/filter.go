@@ -69,7 +69,7 @@ func FilterTypes(types ...EventType) Filter {
 func (f Filter) Match(e Event) bool {
 	if len(f.terms) == 0 {
 		// These are only records of local requests. A handler for "*" must not run for them.
-		return e.Type != QuerySent && e.Type != RunSent
+		return e.Type != QuerySent && e.Type != RunSent && e.Type != ValueChanged
 	}
 	for i := range f.terms {
 		if t := &f.terms[i]; t.typ == e.Type && (t.name == "" || t.name == e.Name) {

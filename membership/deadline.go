@@ -62,6 +62,7 @@ func (c *Cluster) fireOwnTimers(now time.Time) {
 		c.reconnect.FireSeek,
 		c.queries.FireVote,
 		c.leave.Fire,
+		c.values.Fire,
 	} {
 		fire(now)
 		c.drainSwim(now)
@@ -138,6 +139,6 @@ func (c *Cluster) nextSwimDeadline() int64 {
 func (c *Cluster) nextOwnDeadline() int64 {
 	return min(
 		c.table.Deadline(), c.recorder.Deadline(), c.commands.Deadline(), c.events.Deadline(), c.reconnect.Deadline(),
-		c.joins.Deadline(), c.leave.Deadline(), c.queries.Deadline(), c.repair.Deadline(),
+		c.joins.Deadline(), c.leave.Deadline(), c.queries.Deadline(), c.repair.Deadline(), c.values.Deadline(),
 	)
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -333,6 +334,19 @@ func (w *World) SetTags(i int, tags map[string]string) error {
 		h.tags = tags
 	}
 	return err
+}
+
+// SetValues changes shared values on host i. Unlike an agent, it confirms the change with no member.
+func (w *World) SetValues(i int, texts map[string]string) (err error) {
+	down := w.hosts[i].command(func(c *membership.Cluster, now time.Time) error {
+		return c.WithValues(now, func(k *membership.ValueKeeper) { err = k.Write(now, texts, "") })
+	})
+	return errors.Join(down, err)
+}
+
+// Value returns the text of a shared value on host i, which must be up.
+func (w *World) Value(i int, name string) string {
+	return w.hosts[i].cluster.Values().Table.Entries[name].Text
 }
 
 // WithTag returns the tags that Options.TagsOf gives host i, and one more.

@@ -32,7 +32,7 @@ func (brokenDoctor) Start(context.Context, doctor.Options) (<-chan doctor.Check,
 func startMember(t *testing.T, name string, fills string, changes ...func(*agent.Config)) *agent.Agent {
 	t.Helper()
 	cfg := agent.Default(name)
-	cfg.Bind = netip.MustParseAddrPort("127.0.0.1:0")
+	cfg.Bind, cfg.SharesValues = netip.MustParseAddrPort("127.0.0.1:0"), true
 	cfg.Cluster.Swim.ProbeInterval, cfg.Cluster.Swim.GossipInterval = time.Hour, 20*time.Millisecond
 	var keys [][]byte
 	for _, fill := range []byte(fills) {
@@ -68,7 +68,7 @@ func serveBoth(t *testing.T, a *agent.Agent, role auth.Role) listeners {
 		t.Fatal(err)
 	}
 	server := rpc.NewServer(rpc.ForAgent(a), rpc.ServerConfig{
-		Tokens: tokens, Doctor: brokenDoctor{},
+		Tokens: tokens, Doctor: brokenDoctor{}, Values: a.ForValues(),
 		LoginTimeout: testutil.HangTimeout, WriteTimeout: testutil.HangTimeout,
 	})
 	ln := listen(t, "127.0.0.1:0")
@@ -81,7 +81,7 @@ func serveBoth(t *testing.T, a *agent.Agent, role auth.Role) listeners {
 	t.Cleanup(func() { _ = client.Close() })
 	return listeners{client, serve(t, nil, func(c *Config) {
 		c.Agent, c.Backend, c.Doctor = a, rpc.ForAgent(a), brokenDoctor{}
-		c.Tokens, c.OperatorToken = tokens, ""
+		c.Tokens, c.OperatorToken, c.Values = tokens, "", a.ForValues()
 	})}
 }
 
@@ -144,6 +144,7 @@ func TestFailuresAreTheSameOverRPCAndHTTP(t *testing.T) {
 		{"healthy", "POST /v1/queries/{name}", "x?tag=t=(", "", query(rpc.QueryParams{Name: "x", Tags: map[string]string{"t": "("}})},
 		{"low role,stopped", "PATCH /v1/tags", "", `{"t":"x"}`, tags("x")},
 		{"healthy", "PUT /v1/tags", "", `{"t":"` + long + `"}`, tags(long)},
+		{"low role", "PUT /v1/values/{name}", "x", "on", func(c *rpc.Client) error { return second(c.SetValue(ctx, "x", "on")) }},
 		{"low role,healthy", "POST /v1/join", "", `{"addresses":["` + gone + `"]}`,
 			func(c *rpc.Client) error { return second(c.Join(ctx, []string{gone}, false)) }},
 		{"low role,stopped", "POST /v1/members/{name}/force-leave", "a", "", func(c *rpc.Client) error { return c.ForceLeave(ctx, "a", false) }},

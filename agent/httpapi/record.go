@@ -107,6 +107,8 @@ func eventJSON(e eventbus.Event, at time.Time) []byte {
 	switch e.Type {
 	case eventbus.User:
 		v.Coalesce = &e.Coalesce
+	case eventbus.ValueChanged:
+		v.LTime = nil
 	case eventbus.RunSent:
 		v.Run, v.LTime, v.payloadJSON = string(e.Payload), nil, payloadJSON{}
 	default:

@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"math/rand/v2"
 	"net/http"
@@ -8,7 +10,8 @@ import (
 	"time"
 
 	"serf/agent/rpc"
-	"serf/agent/shared/valuetable"
+	"serf/agent/shared/file"
+	"serf/membership/valuetable"
 )
 
 func errNoValues() error {
@@ -76,11 +79,26 @@ func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, pick func(ma
 }
 
 func (s *Server) putValue(w http.ResponseWriter, r *http.Request) error {
-	text := strings.TrimSuffix(string(admittedOf(r).body), "\n")
+	body, err := file.DecodeText(admittedOf(r).body)
+	if err != nil {
+		return badRequest("the body is not text: %v", err)
+	}
+	text := valuetable.Trim(strings.TrimSpace(string(body)))
 	if text == "" { // probably an unset variable
 		return badRequest("the body is empty; use DELETE to remove a value")
 	}
+	if isValueObject(body) {
+		return badRequest(`the body is the value itself, not a JSON object with the field "value"`)
+	}
 	return s.writeValue(w, r, text)
+}
+
+// isValueObject reports whether body has the form that GET returns. Other JSON is a valid value.
+func isValueObject(body []byte) bool {
+	var v rpc.Value
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	return d.Decode(&v) == nil && v.Value != ""
 }
 
 func (s *Server) deleteValue(w http.ResponseWriter, r *http.Request) error {
@@ -102,7 +120,7 @@ func (s *Server) writeValue(w http.ResponseWriter, r *http.Request, text string)
 	case err != nil:
 		return badRequest("%v", err)
 	}
-	result, err := s.cfg.Values.Write(r.Context(), name, text)
+	result, err := s.cfg.Values.Write(r.Context(), map[string]string{name: text}, admittedOf(r).grant.Name)
 	switch {
 	case errors.Is(err, valuetable.ErrFull):
 		return fail(http.StatusConflict, "too_many_values", "%v", err)

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"serf/agent/rpc"
-	"serf/agent/shared/valuetable"
+	"serf/membership/valuetable"
 	"serf/sim/testutil"
 )
 
 // fakeValues is the store of an agent that is alone.
 type fakeValues struct {
+	rpc.Values
 	receipt valuetable.Receipt // of each write
 
 	mu      sync.Mutex
@@ -29,16 +30,16 @@ func (v *fakeValues) Read(context.Context) (map[string]rpc.Value, <-chan struct{
 	return v.table.Values(), v.changed, nil
 }
 
-func (v *fakeValues) Write(_ context.Context, name, text string) (rpc.ValueResult, error) {
+func (v *fakeValues) Write(_ context.Context, texts map[string]string, user string) (rpc.ValueResult, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	next, err := v.table.Write(name, text, "a", time.Now())
+	next, err := v.table.Write(texts, "a", user, time.Now())
 	if err != nil {
 		return rpc.ValueResult{}, err
 	}
 	close(v.changed)
 	v.table, v.changed = next, make(chan struct{})
-	return valuetable.Tally([]string{"a"}, []valuetable.Receipt{v.receipt}), nil
+	return valuetable.Tally(map[string]valuetable.Receipt{"a": v.receipt}, 0), nil
 }
 
 // serveValues returns the URL of the values of a single agent, and its store.
@@ -56,7 +57,7 @@ func TestValuesOverHTTP(t *testing.T) {
 		want                       string
 	}{
 		{"GET", "", "", "", 200, `{"values":{}}`},
-		{"PUT", "/x", "on", "", 401, "event"},
+		{"PUT", "/x", "on", "", 401, "operator"},
 		{"PUT", "/x", "<\"on\">\n", asOperator, 200, `"unreached":[],"unsupported":[],"confirmed":true`},
 		{"PUT", "/x", "", asOperator, 400, "use DELETE"},
 		{"PUT", "/x", "a\nb", asOperator, 400, "one line"},
@@ -87,11 +88,11 @@ func TestClientWaitsForOneValue(t *testing.T) {
 	url, store := serveValues(t, valuetable.Received)
 	first, _ := request(t, "GET", url+"/x", "")
 	known := "If-None-Match: " + first.Header.Get("ETag")
-	_, err := store.Write(t.Context(), "other", "1")
+	_, err := store.Write(t.Context(), map[string]string{"other": "1"}, "")
 	testutil.Require(t, err)
 	response, _ := request(t, "GET", url+"/x?wait=1s", "", known)
 	testutil.Want(t, "the status without a change", response.StatusCode, http.StatusNotModified)
-	go func() { _, _ = store.Write(t.Context(), "x", "on") }()
+	go func() { _, _ = store.Write(t.Context(), map[string]string{"x": "on"}, "") }()
 	_, text := request(t, "GET", url+"/x?wait=5m", "", known)
 	testutil.Want(t, "the changed value", text, `{"value":"on","by":"a"}`+"\n")
 }

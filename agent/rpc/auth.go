@@ -55,9 +55,9 @@ func (c *conn) anonymous() control.Grant {
 // allows reports whether the client may perform op.
 func (c *conn) allows(op control.Operation) bool {
 	// Scripts for HashiCorp Serf rely on the role operator for all users. But with the keys, any
-	// user could become a member, although the key file is closed to them.
+	// user could become a member, although the key file is closed to them. No such script uses values.
 	hasDefaultRole := c.grant.Name == "" && c.server.cfg.OtherUsers == auth.None
-	if op == control.ManageKeys && hasDefaultRole && c.isOtherUser() {
+	if (op == control.ManageKeys || op == control.ChangeValues) && hasDefaultRole && c.isOtherUser() {
 		return false
 	}
 	return c.grant.Allows(op)

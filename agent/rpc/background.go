@@ -29,6 +29,8 @@ const (
 	kindLeave  kind = "force-leave"
 	kindKeys   kind = "keys"
 	kindValues kind = "values"
+	// A request that waits for a change must not delay that change.
+	kindValueReads kind = "read-values"
 )
 
 // backgroundRequests are the requests of one connection that wait for other members. Each has its

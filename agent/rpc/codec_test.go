@@ -102,8 +102,8 @@ func messages() map[string]sample {
 	at := coordinate.Coordinate{Vec: [8]float64{2}, Height: 2}
 	return map[string]sample{
 		"request header": requestSample(requestHeader{Command: "stats", Seq: 256}, "\x82\xa7Command\xa5stats\xa3Seq\xcd\x01\x00"),
-		"values":         requestSample(valuesRequest{"x"}, "\x81\xa4Name\xa1x"),
-		"set-value":      requestSample(setValueRequest{"x", "on"}, "\x82\xa4Name\xa1x\xa5Value\xa2on"),
+		"values":         requestSample(valuesRequest{Name: "x"}, "\x81\xa4Name\xa1x"),
+		"set-value":      requestSample(setValueRequest{Name: "x", Value: "on"}, "\x82\xa4Name\xa1x\xa5Value\xa2on"),
 		"handshake":      requestSample(handshakeRequest{-200}, "\x81\xa7Version\xd1\xff\x38"),
 		"auth":           requestSample(authRequest{long}, "\x81\xa7AuthKey\xd9\x28"+long),
 		"join":           requestSample(joinRequest{[]string{"a", "b"}, true}, "\x82\xa8Existing\x92\xa1a\xa1b\xa6Replay\xc3"),

@@ -84,7 +84,9 @@ var commands = map[string]command{
 	"relay-run":        {op: control.RelayRun, handler: withBody((*conn).runRelay), isConfigured: relaysRuns},
 	"report-render":    {op: control.ReadMembers, handler: withBody((*conn).runReportRender), isConfigured: takesReports},
 	"values":           {op: control.ReadEvents, kind: kindValues, handler: withBody((*conn).runValues), empty: noValues, isConfigured: hasValues},
-	"set-value":        {op: control.SendEvent, kind: kindValues, handler: withBody((*conn).runSetValue), empty: ValueResult{}, isConfigured: hasValues},
+	"set-value":        {op: control.ChangeValues, kind: kindValues, handler: withBody((*conn).runSetValue), empty: ValueResult{}, isConfigured: hasValues},
+	"read-values":      {op: control.ReadEvents, kind: kindValueReads, handler: withBody((*conn).runReadValues), empty: noChanges, isConfigured: hasValues},
+	"set-values":       {op: control.ChangeValues, kind: kindValues, handler: withBody((*conn).runSetValues), empty: ValueResult{}, isConfigured: hasValues},
 	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinateOrRTTs), empty: coordinateReply{}},
 }
 

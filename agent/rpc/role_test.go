@@ -77,10 +77,10 @@ func TestTokensHaveRoles(t *testing.T) {
 func TestEveryCommandRequiresItsRole(t *testing.T) {
 	want := map[auth.Role][]string{
 		auth.None:  {"auth", "handshake", "stop"},
-		auth.Read:  {"failures", "get-coordinate", "members", "members-filtered", "members-strict", "recent-events", "removed", "report-render", "stats", "stream", "values", "view-stats"},
-		auth.Event: {"event", "query", "relay-run", "respond", "set-value"},
+		auth.Read:  {"failures", "get-coordinate", "members", "members-filtered", "members-strict", "read-values", "recent-events", "removed", "report-render", "stats", "stream", "values", "view-stats"},
+		auth.Event: {"event", "query", "relay-run", "respond"},
 		auth.Operator: {
-			"doctor", "force-leave", "install-key", "join", "leave", "list-keys", "monitor", "remove-key", "tags", "use-key",
+			"doctor", "force-leave", "install-key", "join", "leave", "list-keys", "monitor", "remove-key", "set-value", "set-values", "tags", "use-key",
 		},
 	}
 	got := make(map[auth.Role][]string)

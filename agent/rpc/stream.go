@@ -43,6 +43,9 @@ func parseStreamFilter(text string) (eventbus.Filter, error) {
 	if text == "sent" {
 		return eventbus.FilterTypes(eventbus.QuerySent, eventbus.RunSent), nil
 	}
+	if text == "value" {
+		return eventbus.FilterTypes(eventbus.ValueChanged), nil
+	}
 	return eventbus.ParseFilter(text)
 }
 

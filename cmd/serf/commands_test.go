@@ -53,9 +53,14 @@ var successes = []string{
 	"watch -interval=1h -tag role=web",
 }
 
+// singleSuccesses follow successes, and cannot be repeated.
+var singleSuccesses = []string{
+	"values -set b=1", "values -import KEYFILE-snapshot.values", "values -undo b", "values -history -strict",
+}
+
 func TestSuccessfulCommandsPrintNothingOnStandardError(t *testing.T) {
 	run := commandRunner(t)
-	lines := append(slices.Clone(successes), "leave -format=json")
+	lines := slices.Concat(successes, singleSuccesses, []string{"leave -format=json"})
 	for _, line := range lines {
 		var out, errs bytes.Buffer
 		if status := run(line, &out, &errs); status != 0 || exceptWarnings(&errs) != "" {

@@ -77,7 +77,7 @@ func TestEachCommandNamesARepeatedFlag(t *testing.T) {
 				first, second = "1s", "2s"
 			}
 			isRejected := startsScripts(command.Name) && slices.Contains([]string{"name", "service", "status"}, name) ||
-				command.Name == "values" && slices.Contains([]string{"set", "delete", "get"}, name)
+				command.Name == "values" && slices.Contains([]string{"set", "delete", "get", "import"}, name)
 			hasOwnWarnings := command.Name == "agent" || command.Name == "render"
 			if hasOwnWarnings || repeatable(f) || isRejected {
 				continue

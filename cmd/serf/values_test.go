@@ -17,7 +17,13 @@ func (fakeValues) Read(context.Context) (map[string]rpc.Value, <-chan struct{}, 
 	return map[string]rpc.Value{"x": {Value: "a\u202eb", By: "n\x1b[2J"}}, nil, nil
 }
 
-func (f fakeValues) Write(ctx context.Context, _, _ string) (rpc.ValueResult, error) { return f(ctx) }
+func (fakeValues) History() map[string]rpc.ValueChange { return nil }
+
+func (fakeValues) Refresh(context.Context) error { return nil }
+
+func (f fakeValues) Write(ctx context.Context, _ map[string]string, _ string) (rpc.ValueResult, error) {
+	return f(ctx)
+}
 
 func TestStatusOfAChangedValue(t *testing.T) {
 	for _, c := range []struct {

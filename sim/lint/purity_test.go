@@ -15,7 +15,7 @@ import (
 // pureImports are the packages of other modules that a pure package may import. They have no access
 // to files, sockets, logs or other goroutines, and need no random seed.
 var pureImports = strings.Fields(`bytes cmp container/heap crypto/aes crypto/cipher crypto/hkdf crypto/sha256 crypto/sha512 crypto/subtle
-	encoding/base64 encoding/binary errors fmt golang.org/x/crypto/chacha20poly1305 hash/crc32 io iter maps math math/bits
+	encoding/base64 encoding/binary encoding/json errors fmt golang.org/x/crypto/chacha20poly1305 hash/crc32 io iter maps math math/bits
 	math/rand/v2 net/netip regexp regexp/syntax slices sort strconv strings time unicode unicode/utf8 weak`)
 
 // impureFuncs matches the functions of these packages that a pure package must not call, and says
@@ -196,7 +196,7 @@ var timesOfDay = []string{
 	"membership/snapshot/record.go: at.Unix",
 	"membership/snapshot/state.go: time.UnixMilli",
 	// Stamps order values. A write exceeds all stamps that its member knows, whatever the clock says.
-	"agent/shared/valuetable/table.go: now.UnixMilli",
+	"membership/valuetable/table.go: now.UnixMilli",
 	// Stamps order releases. The stamps of the servers correct a clock that is behind.
 	"cmd/internal/run/release/command_survey.go: now.UnixMilli",
 	"cmd/internal/run/release/release.go: now.Add(aheadMax).UnixMilli",

@@ -24,6 +24,7 @@ const (
 	SendEvent
 	SendQuery // or respond to one
 	ChangeTags
+	ChangeValues
 	Join
 	Leave
 	ForceLeave

@@ -6,11 +6,9 @@ import (
 
 	"serf/agent/internal/link"
 	"serf/eventbus"
+	"serf/membership/valuetable"
 	"serf/swim"
 )
-
-// queryValues replaces the name of a run's query in the requests that exchange values.
-const queryValues = "_serf_values"
 
 // Values is what package values needs of an agent besides its public methods. Its streams are apart
 // from those of runs, so that neither can use up the other's.
@@ -25,8 +23,13 @@ type Values struct {
 // NewValues returns Values that end with ctx.
 func NewValues(ctx context.Context, cfg Config) *Values {
 	v := &Values{Streams: NewStreams(ctx, cfg)}
-	v.query, v.command = queryValues, "serf values"
+	v.query, v.command = valuetable.QueryName, "serf values"
 	return v
+}
+
+// RecordChange adds the new text of a name to the agent's events.
+func (v *Values) RecordChange(name, text string) {
+	v.cfg.Publish(eventbus.Event{Type: eventbus.ValueChanged, Name: name, Payload: []byte(text)})
 }
 
 // HoldMax returns how long a reply may be delayed before the peer could give up its stream.

@@ -19,11 +19,11 @@ import (
 	"serf/agent/doctor"
 	"serf/agent/journal"
 	"serf/agent/rpc"
+	"serf/agent/shared/values"
 	"serf/cmd/internal/daemon/check"
 	"serf/cmd/internal/daemon/config"
 	"serf/cmd/internal/daemon/discover"
 	"serf/cmd/internal/daemon/handler"
-	"serf/cmd/internal/daemon/values"
 	"serf/cmd/internal/run"
 	"serf/cmd/internal/run/releasemember"
 )
@@ -248,7 +248,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 		_ = a.config.NoteKey(a.resolved.Key) // the agent writes the same file, and logs its errors
 	}
 	cfg.ExpectPeers = a.config.Discover != ""
-	cfg.OnGarbage = collectGarbage
+	cfg.OnGarbage, cfg.SharesValues = collectGarbage, true
 	collectOften()
 	cfg.OnReplaced = func() { a.replaced.Store(true) }
 	a.checks = check.New(a.log)
@@ -260,7 +260,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 		a.agent = member
 		a.startSamples()
 		a.startHandlers()
-		a.values = values.Open(member, a.config.SnapshotPath, a.log)
+		a.values = member.ForValues()
 	}
 	if _, err := agent.Start(cfg); err != nil {
 		a.checks.Close()
@@ -317,7 +317,6 @@ func (a *agentProcess) stop() {
 	if server := a.web.server.Load(); server != nil {
 		_ = server.Close()
 	}
-	a.wg.Go(a.values.Close) // a hung disk delays it together with the snapshot, not in addition
 	if !a.forceExit {
 		_ = a.agent.Flush(context.Background()) // Shutdown logs the events that remain
 	}

@@ -7,7 +7,7 @@ import (
 	"serf/agent/doctor"
 	"serf/agent/httpapi"
 	"serf/agent/journal"
-	"serf/cmd/internal/daemon/values"
+	"serf/agent/shared/values"
 )
 
 // This file shows the state of the shared values in serf info, serf doctor and the metrics.
@@ -35,6 +35,15 @@ func valueChecks(s values.Status) (checks []doctor.Check) {
 	if s.Damaged != "" {
 		add(doctor.Warn, "see the manual: values.md#after-a-restart",
 			"the values file was found damaged at startup, and was saved as %s", journal.QuoteUnprintable(s.Damaged))
+	}
+	if s.Unfetched != "" {
+		add(doctor.Warn, "allow TCP between the members",
+			"the values on this agent may be outdated, because it cannot fetch those of %s", journal.QuoteUnprintable(s.Unfetched))
+	}
+	if s.Moved != "" {
+		// The remedy must not be a command: -import would bring the values of staging to production.
+		add(doctor.Warn, "see the manual: values.md#after-a-restart",
+			"the values of this host came from a cluster with another key, and were set aside as %s", journal.QuoteUnprintable(s.Moved))
 	}
 	if s.InUse && !s.IsUsable {
 		add(doctor.Warn, "fix the problems in the other findings", "this agent has not received the cluster's values")

@@ -146,7 +146,7 @@ func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 			k.acceptValues(r)
 		case e := <-k.executor.results:
 			k.executor.accept(e)
-			if e.layout == k.layout {
+			if e.layout == k.layout && !k.holdAfterExecution(e) {
 				k.accept(e.page, e.err)
 			}
 		case e := <-k.edits:
@@ -218,7 +218,7 @@ func (k *keeper) judgeCandidate(e execution) {
 		k.log.printf(levelInfo, "reread the template %s", k.options.Template)
 		k.adopt(e.layout)
 		// The page of the trial may have a server that has been removed since it began.
-		k.page, k.err, k.output.current = nil, nil, nil
+		k.page, k.err, k.output.current, k.values.held = nil, nil, nil, heldValues{}
 		// The program may be stopped by now, and need the new text in order to start.
 		k.output.file.forgetCause()
 	}
@@ -228,6 +228,9 @@ func (k *keeper) reportReload(r reloadResult) {
 	k.log.set("reload", levelErr, wrap(explainHidden(r.err, k.options.Out), "cannot reload"))
 	if r.err == nil {
 		k.drains.loaded = r.request
+	}
+	if p := k.output.current; r.err != nil && p != nil && k.reloader.isLatest(r) && k.output.file.knownCause() == causeText {
+		k.holdValues(p.values, errors.New("the reload failed"))
 	}
 	if rejected := k.output.file.rejection(k.layout.source); !reflect.DeepEqual(rejected, k.state.Rejected) {
 		k.state.Rejected, k.isUnsaved = rejected, true
@@ -273,6 +276,7 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 		k.write(time.Now())
 		k.reportVerdicts()
 	}
+	k.noteWorkingValues(now)
 	k.log.repeat(now)
 	if k.hasStarted || isChecking { // "systemctl start" returns with the first status
 		k.publisher.publish(k.condition())
@@ -291,6 +295,9 @@ func (k *keeper) applyRule(ctx context.Context, now time.Time) {
 		k.executor.last = execution{}
 	}
 	k.checker.follow(ctx, d.targets)
+	if k.state.Values != nil {
+		d.input[valuesKey] = list{values: k.values.held.apply(k.state.Values, k.state.Worked), changes: k.valueChanges, worked: k.state.Worked}
+	}
 	k.verdicts.add(d.changes)
 	k.drains.observe(k.reading.view, k.checks)
 	k.input, k.isUnsaved = d.input, k.isUnsaved || len(d.changes) > 0
@@ -396,7 +403,7 @@ func (k *keeper) condition() condition {
 		at: cmp.Or(k.executor.began, time.Now()), status: "preparing " + k.options.Out,
 		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload", "agent", "values"), lists: k.listReports(),
 		isRejected: k.log.first("text") == "" && k.log.first("file", "reload") != "",
-		warning:    k.log.first("template", "bad values"),
+		warning:    k.log.first("template", "bad values", "held values"),
 	}
 	if p := k.output.current; p != nil {
 		c.status = fmt.Sprintf("keeping %s (%s)", k.options.Out, p.summary())

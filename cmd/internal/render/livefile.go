@@ -100,7 +100,7 @@ func (f *liveFile) open(s *state, template string) {
 	if found.isAbsent && len(s.InFile) > 0 && !wasRestored {
 		return // the program may still use the deleted list, and would lose it in a reload
 	}
-	found.template, found.values = s.Loaded, s.Values
+	found.template, found.values = s.Loaded, s.Worked
 	f.good = found
 	f.isUntried = s.Loaded != "" && s.Loaded != digest([]byte(template))
 	if wasRestored && s.Rejected.Template == digest([]byte(template)) {

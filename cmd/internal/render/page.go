@@ -13,6 +13,7 @@ import (
 	"strings"
 	"text/template"
 
+	"serf/agent/rpc"
 	"serf/cmd/internal/render/serverlist"
 )
 
@@ -55,6 +56,10 @@ type list struct {
 	// mayBeInFile reports that the file exists, and that the state does not say which lists it has.
 	mayBeInFile bool
 	values      map[string]string // only for valuesKey; nil until they are known
+	// Only valuesKey has these.
+	changes  map[string]rpc.ValueChange // nil until the agent has responded
+	worked   map[string]string          // see state.Worked
+	isSample bool
 
 	// Only the list of members has these. self is empty if it is unknown.
 	self   string
@@ -67,7 +72,7 @@ func (l list) equal(other list) bool {
 	}
 	return l.isReady == other.isReady && l.isKept == other.isKept && l.isInFile == other.isInFile &&
 		l.mayBeInFile == other.mayBeInFile && (l.values == nil) == (other.values == nil) && maps.Equal(l.values, other.values) &&
-		l.self == other.self && maps.Equal(l.failed, other.failed) &&
+		maps.Equal(l.changes, other.changes) && l.self == other.self && maps.Equal(l.failed, other.failed) &&
 		slices.EqualFunc(l.servers, other.servers, isSame) && slices.EqualFunc(l.awaited, other.awaited, isSame)
 }
 
@@ -107,9 +112,10 @@ type page struct {
 	unserved map[string]bool                // the services that it got without a first server
 	unset    map[string]bool                // the environment variables that it has found unset
 	badTags  map[badTag]bool
-	// values has the texts that it has asked for by name, and badValues those that it has replaced
-	// by their defaults.
-	values, badValues map[string]string
+	values   map[string]string // the texts that it has asked for, by name
+	// offered are the values before those in held were replaced.
+	offered map[string]string
+	held    heldValues
 	// idle has the servers whose weight of 0 it has read, and spared those of an earlier execution.
 	idle, spared map[serverKey]bool
 
@@ -125,7 +131,7 @@ func newPage(ctx context.Context, input lists) *page {
 		given: map[string][]serverlist.Server{}, used: map[string][]server{},
 		kept: map[string]bool{}, omitted: map[string]bool{}, unserved: map[string]bool{},
 		unset: map[string]bool{}, badTags: map[badTag]bool{}, idle: map[serverKey]bool{},
-		values: map[string]string{}, badValues: map[string]string{},
+		values: map[string]string{},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/agent/journal"
+	"serf/agent/rpc"
 	"serf/agent/shared/servicetag"
 	"serf/cmd/internal/render/serverlist"
 )
@@ -84,7 +85,7 @@ func run(ctx context.Context, o Options, t timing) error {
 		if values.err != nil {
 			return values.err
 		}
-		r.state.Values = values.texts
+		r.state.Values, r.valueChanges = values.texts, values.changes
 	}
 	d := r.decide(time.Now(), first.view, r.layout.usesMembers())
 	for _, c := range d.changes {
@@ -123,6 +124,8 @@ type renderer struct {
 	layout *layout
 	state  *state
 	log    *reporter
+
+	valueChanges map[string]rpc.ValueChange
 
 	hadFile  bool                           // -out had a text at the start
 	samplers map[string]*serverlist.Sampler // by service
@@ -226,7 +229,7 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 		r.state.Hosts = serverlist.Hosts{}
 	}
 	if r.state.Values != nil {
-		d.input[valuesKey] = list{values: r.state.Values}
+		d.input[valuesKey] = list{values: r.state.Values, changes: r.valueChanges}
 	}
 	d.input.markInFile(r.state.InFile)
 	if v.Trusted { // any other view may lack the members that match
@@ -285,7 +288,7 @@ func (r *renderer) accept(p *page, err error) {
 			r.log.printf(levelWarn, "the environment variable %q is not set, so env returns an empty string", name)
 		}
 	}
-	r.reportBadValues(p)
+	r.log.set("bad values", levelWarn, p.held.problem())
 	r.badTags, r.unset = p.badTags, p.unset
 	for name := range r.checks {
 		var lost, missing error

@@ -34,6 +34,8 @@ type state struct {
 	Rights *file.Rights `json:",omitempty"`
 	// Values are the texts of the shared values. They are nil unless a template uses them.
 	Values map[string]string `json:",omitzero"`
+	// Worked are the values of the last text that the program has loaded, or nil.
+	Worked map[string]string `json:",omitzero"`
 	// Rejected is set while the program rejects the text of the template.
 	Rejected *rejection `json:",omitempty"`
 	// Loaded is the digest of the last template whose text the program has loaded.
@@ -67,6 +69,11 @@ func (s *state) decode(content []byte) error {
 		return err
 	}
 	s.Rights, s.Values, s.Rejected, s.Loaded = stored.Rights, stored.Values, stored.Rejected, stored.Loaded // they do not depend on the servers
+	if s.Worked = stored.Worked; s.Worked == nil && s.Values != nil && len(stored.InFile) > 0 {
+		// Only for the last release, whose file has defaults in place of these values.
+		s.Worked = maps.Clone(s.Values)
+		maps.DeleteFunc(s.Worked, func(_, text string) bool { return !isPrintable(text) })
+	}
 	isValid := stored.Hosts.Valid()
 	for _, l := range stored.Services {
 		isValid = isValid && l != nil && l.Valid()

@@ -139,7 +139,7 @@ func sampleLists(c checks, servers byte) lists {
 		sample.servers = append(sample.servers, serverlist.Server{Name: fmt.Sprintf("member-%02d.example.com", i), Addr: addr})
 	}
 	sample.self = sample.servers[0].Name
-	all := lists{membersKey: sample, valuesKey: {values: map[string]string{}}}
+	all := lists{membersKey: sample, valuesKey: {values: map[string]string{}, isSample: true}}
 	for service := range c {
 		all[service] = sample
 	}
@@ -153,12 +153,19 @@ var errTooSlow = errors.New("the template did not finish")
 func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, fmt.Errorf("%w within %v", errTooSlow, l.timeout))
 	defer cancel()
+	offered, held := input[valuesKey].values, heldValues{}
 	p, err := l.execute(ctx, input, nil)
-	if err != nil || len(p.idle) == 0 {
-		return p, err
+	for held.replaceBad(&input, err) {
+		p, err = l.execute(ctx, input, nil)
 	}
-	// nginx rejects a weight of 0. Only an execution shows for which lists the template uses weights.
-	return l.execute(ctx, input, p.idle)
+	if err == nil && len(p.idle) > 0 {
+		// nginx rejects a weight of 0. Only an execution shows for which lists the template uses weights.
+		p, err = l.execute(ctx, input, p.idle)
+	}
+	if err == nil {
+		p.offered, p.held = offered, held
+	}
+	return p, err
 }
 
 // execute omits the servers in spared.
@@ -166,11 +173,16 @@ func (l *layout) execute(ctx context.Context, input lists, spared map[serverKey]
 	p := newPage(ctx, input)
 	p.spared = spared
 	err := l.template.Funcs(p.functions()).Funcs(p.guard.hooks()).Execute(p, struct{}{})
-	if cause, ok := errors.AsType[unknownList](err); ok {
+	if bad, ok := errors.AsType[badValue](err); ok {
+		err = bad
+	} else if cause, ok := errors.AsType[unknownList](err); ok {
 		err = cause // the template is not at fault
 	}
 	err = explainIndex(err, p.emptyQueries())
 	if err := cmp.Or(p.guard.err, err, p.checkUnserved(), l.checkVariables(p.unset)); err != nil {
+		if len(p.values) > 0 && err != errNoView && !errors.Is(err, errTooSlow) {
+			err = &valuesFailure{err, p.values}
+		}
 		return nil, err
 	}
 	if len(p.emptyQueries()) > 0 {

@@ -1,18 +1,17 @@
 package render
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
 
 	"serf/agent/rpc"
-	"serf/agent/shared/valuetable"
+	"serf/membership/valuetable"
 )
 
 // This file has the template function "value".
@@ -29,54 +28,76 @@ const (
 
 func (l *layout) usesValues() bool { return l != nil && l.functions["value"] }
 
-// value returns the text of a value if it is a plain word, and otherwise fallback. The word may
-// contain the colons and slashes of an address or a path.
-func (p *page) value(name, fallback string) (string, error) {
+// value returns the text of a value. Only a name that is not set gives the default, if there is
+// one.
+func (p *page) value(name string, fallback ...string) (string, error) {
 	if err := valuetable.Check(name, ""); err != nil {
 		return "", err
 	}
-	values := p.input[valuesKey].values
-	if values == nil { // the default would switch maintenance off whenever the agent is down
+	l := p.input[valuesKey]
+	switch {
+	case len(fallback) > 1:
+		return "", errors.New("want a name and at most one default")
+	case l.values == nil: // the default would switch maintenance off whenever the agent is down
 		return "", errNoValues
 	}
-	text := values[name]
+	text := l.values[name]
 	p.values[name] = text
-	if text != "" && !isWord(strings.NewReplacer(":", "_", "/", "_").Replace(text)) {
-		p.badValues[name] = text
-		return fallback, nil
+	switch {
+	case text != "" && !isPrintable(text):
+		return "", badValue{name, "has other characters than letters, digits and -._:/+@"}
+	case text != "":
+		return text, nil
+	case len(fallback) == 1:
+		return fallback[0], nil
+	case l.isSample:
+		return "192.0.2.1", nil
 	}
-	return cmp.Or(text, fallback), nil
+	return "", badValue{name, "is not set, and has no default"}
 }
 
-// reportBadValues logs the values that p has replaced by their defaults.
-func (r *renderer) reportBadValues(p *page) {
-	var bad []string
-	for _, name := range slices.Sorted(maps.Keys(p.badValues)) {
-		bad = append(bad, fmt.Sprintf("%s=%q", name, p.badValues[name]))
-	}
-	var err error
-	if len(bad) > 0 {
-		err = errors.New("invalid value replaced by its default: " + strings.Join(bad, ", "))
-	}
-	r.log.set("bad values", levelWarn, err)
+// badValue is the error for a value that cannot be printed.
+type badValue struct{ name, why string }
+
+func (e badValue) Error() string { return "the value " + e.name + " " + e.why }
+
+// Unwrap makes an edited template wait for the value, as for a list.
+func (e badValue) Unwrap() error { return unknownList(e.Error()) }
+
+// isPrintable reports whether text is a word, an address, a path or a version. Those cannot change
+// the structure of a file.
+func isPrintable(text string) bool {
+	_, err := netip.ParseAddrPort(text) // with the brackets of IPv6; a zone can have any text
+	return (err == nil && !strings.Contains(text, "%")) || isWord(strings.NewReplacer(":", "_", "/", "_", "+", "_", "@", "_").Replace(text))
 }
+
+// valuesFailure is the error of a template that had asked for values.
+type valuesFailure struct {
+	error
+	tried map[string]string
+}
+
+func (f *valuesFailure) Unwrap() error { return f.error }
 
 // valuesReading is the result of one request for the values.
 type valuesReading struct {
-	texts map[string]string // nil after an error
-	err   error
+	texts   map[string]string // nil after an error
+	changes map[string]rpc.ValueChange
+	err     error
 }
 
 func readValues(ctx context.Context, client *rpc.Client) valuesReading {
-	values, err := client.Values(ctx, "")
+	values, err := client.ValueChanges(ctx)
 	if err != nil {
 		return valuesReading{err: fmt.Errorf("cannot get the values from the agent: %w", err)}
 	}
 	texts := make(map[string]string, len(values))
 	for name, v := range values {
-		texts[name] = v.Value
+		if v.Value != "" {
+			texts[name] = v.Value
+		}
 	}
-	return valuesReading{texts: texts}
+	return valuesReading{texts: texts, changes: values}
 }
 
 // valuesSource polls the values while a template uses them. It has its own connection, because the
@@ -87,6 +108,7 @@ type valuesSource struct {
 	group    sync.WaitGroup
 	since    time.Time // when the polls began
 	isRead   bool      // there has been a reading
+	held     heldValues
 }
 
 // followValues starts or stops the polls as the templates require.
@@ -102,8 +124,9 @@ func (k *keeper) followValues(ctx context.Context) {
 		if s.readings != nil {
 			s.stop()
 		}
-		s.readings, k.state.Values = nil, nil // they would be outdated when a template next uses them
+		s.readings, s.held, k.state.Values, k.state.Worked = nil, heldValues{}, nil, nil // they would be outdated when a template next uses them
 		k.log.drop("values")
+		k.log.drop("held values")
 	}
 }
 
@@ -119,8 +142,8 @@ func (k *keeper) acceptValues(r valuesReading) {
 	if k.reading.view.Connection != 0 || r.err == nil { // otherwise the log already says why
 		k.log.set("values", levelErr, r.err)
 	}
-	if r.err == nil && (k.state.Values == nil || !maps.Equal(r.texts, k.state.Values)) {
-		k.state.Values, k.isOutdated, k.isUnsaved = r.texts, true, true
+	if r.err == nil && (k.state.Values == nil || !maps.Equal(r.changes, k.valueChanges) || k.valueChanges == nil) {
+		k.state.Values, k.valueChanges, k.isOutdated, k.isUnsaved = r.texts, r.changes, true, true
 	}
 }
 

@@ -31,6 +31,8 @@ func (m *mockValues) Read(context.Context) (map[string]rpc.Value, <-chan struct{
 	return map[string]rpc.Value{"x": {Value: *text}}, nil, nil
 }
 
+func (m *mockValues) History() map[string]rpc.ValueChange { return nil }
+
 const withValue = nodes + `{{value "x" "off"}}`
 
 func newValuesSite(t *testing.T, template string) (*site, *mockValues) {
@@ -47,12 +49,28 @@ func TestFileFollowsAValue(t *testing.T) {
 	s.start()
 	s.awaitFile("out", "a b c https://db-1:5432/a_b")
 	values.text.Store(new("on; include /etc/shadow"))
-	s.awaitFile("out", "a b c off")
-	s.awaitLog(`invalid value replaced by its default: x="on; include /etc/shadow"`)
+	s.awaitLog(`the file keeps the last values that worked, instead of x="on; include /etc/shadow"`)
+	s.b.isDrained.Store(true)
+	s.awaitFile("out", "a c https://db-1:5432/a_b")
 	values.text.Store(new("on"))
-	s.awaitFile("out", "a b c on")
+	s.awaitFile("out", "a c on")
 	values.text.Store(new(""))
-	s.awaitFile("out", "a b c off")
+	s.awaitFile("out", "a c off")
+}
+
+func TestValueWithoutADefaultOutlastsItsDeletionAndARestart(t *testing.T) {
+	s, values := newValuesSite(t, nodes+`{{value "x"}}`)
+	values.text.Store(new(""))
+	stop := s.start()
+	s.awaitLog("the value x is not set, and has no default")
+	values.text.Store(new("[fd00::6]:5432"))
+	s.awaitFile("out", "a b c [fd00::6]:5432")
+	time.Sleep(10 * s.timing.tick)
+	stop()
+	values.text.Store(new(""))
+	s.b.isDrained.Store(true)
+	s.start()
+	s.awaitFile("out", "a c [fd00::6]:5432")
 }
 
 func TestUnknownValueNeverBecomesItsDefault(t *testing.T) {
@@ -92,8 +110,8 @@ func TestTemplateMayBeEmptyWithoutItsValue(t *testing.T) {
 	s.awaitFile("out", "")
 }
 
-func TestValueNeedsAValidNameAndADefault(t *testing.T) {
-	for template, want := range map[string]string{`{{value "a b" ""}}`: "invalid name", `{{value "x"}}`: "wrong number of args"} {
+func TestValueNeedsAValidName(t *testing.T) {
+	for template, want := range map[string]string{`{{value "a b" ""}}`: "invalid name", `{{value "x" "a" "b"}}`: "at most one default"} {
 		s, _ := newValuesSite(t, template)
 		wantError(t, s.tryStart(), want)
 	}

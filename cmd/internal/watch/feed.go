@@ -59,10 +59,12 @@ func (s *session) subscribe(ctx context.Context) error {
 		return err
 	}
 	s.streams = append(s.streams, events)
-	if sent, err := s.client.Stream(ctx, "sent"); err == nil {
-		s.streams = append(s.streams, sent)
-	} else if !errors.As(err, new(*rpc.RemoteError)) {
-		return err
+	for _, filter := range []string{"sent", "value"} {
+		if records, err := s.client.Stream(ctx, filter); err == nil {
+			s.streams = append(s.streams, records)
+		} else if !errors.As(err, new(*rpc.RemoteError)) {
+			return err
+		}
 	}
 	return nil
 }

@@ -50,6 +50,9 @@ type Ring struct {
 // New returns a Ring with copies of keys, or one without encryption if keys is nil.
 func New(keys [][]byte) Ring { return Ring{list: cloneKeys(keys)} }
 
+// Keys returns the installed keys.
+func (k *Ring) Keys() [][]byte { return k.list }
+
 // Request is the origin of a change that waits until the driver has stored it.
 type Request struct {
 	generation uint64

@@ -110,7 +110,7 @@ func (p *Parts) Join(member, host int) {
 
 // BeginWatch handles the push/pull of a new agent, which puts the remembered members in the view.
 func (p *Parts) BeginWatch() {
-	p.Table.MergeHandover(p.At(), &roster.PushPull{Rest: New(1).Table.WithHandover(0, new(swim.State), nil)})
+	p.Table.MergeHandover(p.At(), &roster.PushPull{Handover: New(1).Table.WithHandover(0, new(swim.State), nil)})
 }
 
 // Depart makes a member left or failed.

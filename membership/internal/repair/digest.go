@@ -41,6 +41,9 @@ func (rp *Repairer) AppendDigest(dst, request []byte) []byte {
 	if rp.env.Synced() {
 		d.Clocks = rp.Clocks()
 	}
+	if rp.values != nil {
+		d.Values = rp.values.Replica().Sum
+	}
 	return wire.AppendDigest(dst, &d)
 }
 

@@ -21,6 +21,7 @@ func (rp *Repairer) WithUserState(now time.Time, s *swim.State) *swim.State {
 	if rp.encoded == nil {
 		rp.replay = rp.events.AppendReplay(now, rp.replay[:0])
 		rp.encoded = rp.syncer.Encode(rp.env.At(now), rp.Clocks(), rp.replay)
+		rp.encoded = rp.withOffer(rp.encoded)
 	}
 	with.User = rp.encoded
 	return &with
@@ -30,8 +31,16 @@ func (rp *Repairer) WithUserState(now time.Time, s *swim.State) *swim.State {
 // ones.
 func (rp *Repairer) WithEvents(now time.Time, s *swim.State, events []byte) *swim.State {
 	with := *s
-	with.User = rp.syncer.Encode(rp.env.At(now), rp.Clocks(), events)
+	with.User = rp.withOffer(rp.syncer.Encode(rp.env.At(now), rp.Clocks(), events))
 	return &with
+}
+
+// withOffer returns the user state b with an offer of the local values, if there are any.
+func (rp *Repairer) withOffer(b []byte) []byte {
+	if rp.values == nil {
+		return b
+	}
+	return rp.values.AppendOffer(b[:len(b):len(b)])
 }
 
 // EventClockOf returns the event clock in the user state b, or 0 if b is empty or malformed.
@@ -55,6 +64,11 @@ func (rp *Repairer) MergeStatuses(now time.Time, b []byte, joining bool) *roster
 		rp.env.Stats.StateMalformed++
 		rp.env.Drop(err)
 		return nil
+	}
+	if s.Offer != nil && rp.values != nil {
+		offer, _ := wire.DecodeJoin(s.Offer) // other bytes offer nothing
+		offer.ValueStamp = 0                 // a host that joins with an older table may have to yield
+		rp.values.OnOffer(now, offer)
 	}
 	rp.followClocks(now, wire.Clocks{Member: s.LTime, Event: s.EventLTime, Query: s.QueryLTime}, joining)
 	if err := rp.syncer.Merge(rp.env.At(now), s); err != nil {

@@ -27,7 +27,7 @@ type scene struct {
 
 func newUnsynced(members int, changes ...func(*env.Settings)) scene {
 	p := parttest.New(members, changes...)
-	rp := repair.New(&p.Settings, &p.Env, &p.Node, &p.Table, &p.Events, &queryClock{lamport.ClockAt(1)}, &p.Recorder)
+	rp := repair.New(&p.Settings, &p.Env, &p.Node, &p.Table, &p.Events, &queryClock{lamport.ClockAt(1)}, &p.Recorder, nil)
 	return scene{p, &rp}
 }
 

@@ -86,7 +86,7 @@ func (t *Table) InterruptWatch() {
 	t.memory.watch.id, t.memory.watch.since, t.memory.asked = 0, env.Never, 0
 }
 
-// handoverMark starts the bytes after the user state, which all other programs ignore:
+// handoverMark starts the last bytes after the user state, which all other programs ignore:
 //
 //	mark  id uint  since age  before age  sender string  hasList bool
 //	(name string  address bytes  tags bytes  hasLeft bool  isPresumed bool  since age  ltime uint)...
@@ -133,7 +133,8 @@ func (t *Table) WithHandover(now int64, s *swim.State, request []byte) []byte {
 	if t.cfg.HashiCorp {
 		return s.User
 	}
-	own, peer := t.ownWatch(now), readHandover(now, restOf(request))
+	_, rest := splitRest(restOf(request))
+	own, peer := t.ownWatch(now), readHandover(now, rest)
 	hasList := peer != nil && (own.id == 0 || own.id != peer.watch.id) && own.beats(peer.watch, now)
 	if hasList {
 		t.setWatch(now, own)
@@ -158,18 +159,6 @@ func (t *Table) WithHandover(now int64, s *swim.State, request []byte) []byte {
 		b = msgpack.AppendUint(appendAge(b, now, x.since), x.ltime)
 	}
 	return b
-}
-
-// restOf returns the bytes after the user state b.
-func restOf(b []byte) []byte {
-	if len(b) == 0 {
-		return nil
-	}
-	r := msgpack.NewReader(b[1:])
-	if r.Skip() != nil {
-		return nil
-	}
-	return r.Rest()
 }
 
 // departed returns the members that a peer does not learn from members, the table of the failure
@@ -209,7 +198,7 @@ func (t *Table) departed(now int64, members []swim.MemberState) []*remembered {
 // MergeHandover follows the merge of a whole push/pull. It returns the name of a peer whose list is
 // better, but was not included. A push/pull with that peer brings it.
 func (t *Table) MergeHandover(now int64, s *PushPull) (ask string) {
-	m, own, peer := &t.memory, t.ownWatch(now), readHandover(now, s.Rest)
+	m, own, peer := &t.memory, t.ownWatch(now), readHandover(now, s.Handover)
 	switch {
 	case peer == nil || t.cfg.HashiCorp:
 		t.compareNames(now, s)

@@ -2,6 +2,7 @@ package roster_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -36,6 +37,7 @@ func agentAt(at, knownAt time.Duration, alive ...int) *parttest.Parts {
 func userState(p *parttest.Parts, request []byte) []byte {
 	y := roster.NewSyncer(&p.Table, func(string) bool { return false })
 	user := y.Encode(p.At(), wire.Clocks{Member: p.Table.Time()}, []byte{0x90})
+	user = wire.AppendValuesOffer(slices.Clip(user), "m0", 7, 7) // it must not hide the handover
 	return p.Table.WithHandover(p.At(), &swim.State{User: user}, request)
 }
 
@@ -44,6 +46,9 @@ func merge(t testing.TB, p *parttest.Parts, user []byte) (asks bool) {
 	s, err := y.Decode(user)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if offer, err := wire.DecodeJoin(s.Offer); err != nil || offer.ValueSum != 7 {
+		t.Fatalf("the offer is %+v, %v", offer, err)
 	}
 	_ = y.Merge(p.At(), s)
 	return p.Table.MergeHandover(p.At(), s) != ""

@@ -26,8 +26,8 @@ type PushPull struct {
 	// Events contains the peer's latest user events.
 	Events     []*wire.EventSlot
 	QueryLTime uint64
-	// Rest follows the user state: see handoverMark.
-	Rest []byte
+	// Offer and Handover follow the user state, where other programs ignore them: see splitRest.
+	Offer, Handover []byte
 }
 
 // StatusLTime is the Lamport time of the last intent about a member.
@@ -105,10 +105,34 @@ func DecodePushPull(b []byte, known *Syncer) (*PushPull, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
 	}
-	if rest := d.R.Rest(); len(rest) > 0 {
-		s.Rest = rest
-	}
+	s.Offer, s.Handover = splitRest(d.R.Rest())
 	return s, nil
+}
+
+// splitRest divides the bytes that follow a user state. A part that is absent is nil.
+//
+//	[offer of values, see wire.AppendValuesOffer]  [handover, see handoverMark]
+func splitRest(rest []byte) (offer, handover []byte) {
+	if len(rest) > 0 && rest[0] == byte(wire.TypeJoin) {
+		after := restOf(rest)
+		offer, rest = rest[:len(rest)-len(after)], after
+	}
+	if len(rest) > 0 {
+		handover = rest
+	}
+	return offer, handover
+}
+
+// restOf returns the bytes after the message at the start of b.
+func restOf(b []byte) []byte {
+	if len(b) == 0 {
+		return nil
+	}
+	r := msgpack.NewReader(b[1:])
+	if r.Skip() != nil {
+		return nil
+	}
+	return r.Rest()
 }
 
 // decoder adds the member statuses to a wire.Decoder.

@@ -15,6 +15,7 @@ type Digest struct {
 	Intent   uint64 // Lamport time of the latest intent that was gossiped
 	Plain    uint64 // acks for which the cluster counts as having members that cannot repair
 	Stamps   uint64 // hash of the stamps of the events in the range, or 0 if there are none
+	Values   uint64 // sum of the shared values, or 0 if there are none
 }
 
 // Clocks are the Lamport times of the next intent, user event and query.
@@ -35,14 +36,17 @@ func DecodeDigestRequest(b []byte) (from, to uint64, ok bool) {
 //
 //	members:8  failed:4  events:8                                        big endian
 //	from  to − from  member clock  event clock  query clock  intent  plain    varints
-//	[stamps]                                                             varint
+//	[stamps  [values]]                                                   varints
 func AppendDigest(dst []byte, d *Digest) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, d.Members)
 	dst = binary.BigEndian.AppendUint32(dst, d.Failed)
 	dst = binary.BigEndian.AppendUint64(dst, d.Events)
 	dst = appendVarints(dst, d.From, d.To-d.From, d.Clocks.Member, d.Clocks.Event, d.Clocks.Query, d.Intent, d.Plain)
-	if d.Stamps != 0 {
+	if d.Stamps != 0 || d.Values != 0 {
 		dst = appendVarints(dst, d.Stamps)
+	}
+	if d.Values != 0 {
+		dst = appendVarints(dst, d.Values)
 	}
 	return dst
 }
@@ -54,7 +58,7 @@ func DecodeDigest(b []byte) (d Digest, ok bool) {
 	}
 	d.Members, d.Failed, d.Events = binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:]), binary.BigEndian.Uint64(b[12:])
 	const required = 6 // up to intent
-	ok = readVarints(b[20:], &d.From, &d.To, &d.Clocks.Member, &d.Clocks.Event, &d.Clocks.Query, &d.Intent, &d.Plain, &d.Stamps) >= required
+	ok = readVarints(b[20:], &d.From, &d.To, &d.Clocks.Member, &d.Clocks.Event, &d.Clocks.Query, &d.Intent, &d.Plain, &d.Stamps, &d.Values) >= required
 	d.To += d.From
 	return d, ok
 }

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -210,12 +211,15 @@ func (m *mocks) serveStream(conn net.Conn) {
 		reply = swim.AppendState(nil, &swim.State{Join: s.Join, Members: m.members, User: m.userState()})
 	}
 	if bytes.Contains(request, []byte("_serf_values")) {
-		reply = swim.AppendAck(nil, &swim.Ack{Payload: []byte(`{"current":true,"saved":true}`)})
+		reply = swim.AppendAck(nil, &swim.Ack{Payload: fmt.Appendf(nil, `{%s"current":true,"saved":true}`, valuesSum.Find(request))})
 	}
 	if reply != nil {
 		_, _ = conn.Write(must(envelope.NewSealer(envelope.Default(), randomNonces{}).SealStream(nil, keyring, reply, false)))
 	}
 }
+
+// valuesSum finds the sum that a member with the same values would reply with.
+var valuesSum = regexp.MustCompile(`"sum":"[^"]*",`)
 
 // userState returns the state of a cluster without events, whose members have joined one by one.
 func (m *mocks) userState() []byte {

@@ -50,6 +50,10 @@ func rpcCalls() []call {
 		{"RPC relay-run", 0, (*client).relayRun},
 		{"RPC report-render", 0, func(c *client) error { return c.rpc.SendRenderReport(ctx, rpc.RenderReport{File: "/servers.conf"}) }},
 		{"RPC set-value", 0, func(c *client) error { return errorOf(c.rpc.SetValue(ctx, "mode", fmt.Sprint(c.count))) }},
+		{"RPC set-values", 0, func(c *client) error {
+			return errorOf(c.rpc.SetValues(ctx, map[string]string{"mode": fmt.Sprint(c.count), "count": fmt.Sprint(c.count)}))
+		}},
+		{"RPC read-values", 0, func(c *client) error { return errorOf(c.rpc.ReadValues(ctx, rpc.ValueQuery{})) }},
 		{"RPC values", 0, func(c *client) error { return errorOf(c.rpc.Values(ctx, "")) }},
 		{"RPC join", shared, func(c *client) error { return errorOf(c.rpc.Join(ctx, []string{c.seed}, false)) }},
 		{"RPC tags", shared, func(c *client) error {

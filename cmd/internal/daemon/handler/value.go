@@ -9,9 +9,9 @@ import (
 
 	"serf/agent/journal"
 	"serf/agent/shared/runlink"
-	"serf/agent/shared/valuetable"
 	"serf/cmd/internal/run/runhost"
 	"serf/eventbus"
+	"serf/membership/valuetable"
 )
 
 // This file has the filter value:NAME, whose script applies the current value of a name.

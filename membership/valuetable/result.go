@@ -1,5 +1,10 @@
 package valuetable
 
+import (
+	"maps"
+	"slices"
+)
+
 // Value is the text of a name, with the member that has set it.
 type Value struct {
 	Value string `json:"value" codec:"Value"`
@@ -17,6 +22,27 @@ func (t Table) Values() map[string]Value {
 	return values
 }
 
+// Change is the latest change of a name. Its Value is empty after a deletion.
+type Change struct {
+	Value    string `json:"value" codec:"Value"`
+	Previous string `json:"previous" codec:"Previous"`
+	By       string `json:"by" codec:"By"`
+	User     string `json:"user" codec:"User"`
+	// Time is in seconds since 1970. It is 0 if User and Previous are not known.
+	Time int64 `json:"time" codec:"Time"`
+	// Stamp is the same for the names of one change.
+	Stamp int64 `json:"-" codec:"Stamp"`
+}
+
+// History returns the latest change of each name.
+func (t Table) History() map[string]Change {
+	changes := make(map[string]Change)
+	for name, e := range t.Entries { //order-free: fills a map
+		changes[name] = Change{e.Text, e.Was, e.By, e.User, e.Time, e.Stamp}
+	}
+	return changes
+}
+
 // Result is the outcome of a write that has taken effect.
 type Result struct {
 	// Members is the number of members that have the change, including the writer.
@@ -26,6 +52,8 @@ type Result struct {
 	// Unreached are the members that get the change later, and Unsupported those that never do.
 	Unreached   []string `json:"unreached" codec:"Unreached"`
 	Unsupported []string `json:"unsupported" codec:"Unsupported"`
+	// Unasked is the number of alive members that get the change by gossip, in a large cluster.
+	Unasked int `json:"unasked,omitzero" codec:"Unasked,omitempty"`
 	// Confirmed reports that the change survives a restart of all hosts.
 	Confirmed bool `json:"confirmed" codec:"Confirmed"`
 	// Replaced reports that a concurrent write has already given the name another text.
@@ -37,26 +65,28 @@ type Receipt uint8
 
 // Receipts.
 const (
-	Failed      Receipt = iota // the member was not asked, because it has failed
+	Unasked     Receipt = iota // the member is alive, and gets the change by gossip
+	Failed                     // it was not asked, because it has failed
 	Silent                     // it is alive, and has not replied
 	Unsupported                // it is running, and has no values
 	Received                   // it has the table in memory only
 	Saved                      // it has the table on its disk
 )
 
-// Tally returns the result of a write from the receipts of all members, including the writer.
-func Tally(names []string, receipts []Receipt) Result {
-	r := Result{Unreached: []string{}, Unsupported: []string{}}
+// Tally returns the result of a write from the receipts of the members that were asked or have
+// failed, including the writer.
+func Tally(receipts map[string]Receipt, unasked int) Result {
+	r := Result{Unreached: []string{}, Unsupported: []string{}, Unasked: unasked}
 	silent := 0
-	for i, receipt := range receipts {
-		switch receipt {
+	for _, name := range slices.Sorted(maps.Keys(receipts)) {
+		switch receipts[name] {
 		case Silent:
 			silent++
-			r.Unreached = append(r.Unreached, names[i])
+			r.Unreached = append(r.Unreached, name)
 		case Failed:
-			r.Unreached = append(r.Unreached, names[i])
+			r.Unreached = append(r.Unreached, name)
 		case Unsupported:
-			r.Unsupported = append(r.Unsupported, names[i])
+			r.Unsupported = append(r.Unsupported, name)
 		case Received:
 			r.Members++
 		case Saved:
@@ -65,6 +95,6 @@ func Tally(names []string, receipts []Receipt) Result {
 		}
 	}
 	// A silent member may support values, so the writer's own disk is then not enough.
-	r.Confirmed = r.Saved >= min(2, r.Members+silent)
+	r.Confirmed = r.Saved >= min(2, r.Members+silent+unasked)
 	return r
 }

@@ -28,7 +28,11 @@ func trial(t *testing.T, seed uint64, names, steps int) (lost int, floor bool) {
 	skews := []time.Duration{0, 0, -time.Hour, 70 * 8760 * time.Hour, -56 * 8760 * time.Hour}
 	rng.Shuffle(len(skews), func(i, j int) { skews[i], skews[j] = skews[j], skews[i] })
 	union := func(a, b host) host {
-		h := host{Merge(a.table, b.table), map[int]bool{}}
+		x, y := exchange(t, Replica{}.With(a.table), Replica{}.With(b.table))
+		if want := Merge(a.table, b.table); !x.Table.Equal(want) || !y.Table.Equal(want) {
+			t.Fatalf("seed %d: an exchange differs from a merge", seed)
+		}
+		h := host{x.Table, map[int]bool{}}
 		maps.Copy(h.seen, a.seen)
 		maps.Copy(h.seen, b.seen)
 		return h
@@ -44,7 +48,7 @@ func trial(t *testing.T, seed uint64, names, steps int) (lost int, floor bool) {
 			if rng.IntN(5) < 2 || names > DeletedMax && rng.IntN(5) < 4 {
 				w.text = ""
 			}
-			next, err := hosts[i].table.Write(w.name, w.text, fmt.Sprint(i), now.Add(skews[i]))
+			next, err := hosts[i].table.Write(map[string]string{w.name: w.text}, fmt.Sprint(i), "", now.Add(skews[i]))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -134,13 +138,12 @@ func TestLimitIsFreedByADeletion(t *testing.T) {
 	var table Table
 	now := time.Unix(1_800_000_000, 0)
 	for i := range 600 {
-		next, err := table.Write(fmt.Sprint("n", i), "x", "a", now)
+		next, err := table.Write(map[string]string{fmt.Sprint("n", i): "x"}, "a", "", now)
 		if (err != nil) != (i >= ValuesMax) {
 			t.Fatalf("value %d: %v", i, err)
 		}
 		if err != nil {
-			next, _ = table.Write(fmt.Sprint("n", i-ValuesMax), "", "a", now)
-			if next, err = next.Write(fmt.Sprint("n", i), "x", "a", now); err != nil {
+			if next, err = table.Write(map[string]string{fmt.Sprint("n", i-ValuesMax): "", fmt.Sprint("n", i): "x"}, "a", "", now); err != nil {
 				t.Fatal(err)
 			}
 		}

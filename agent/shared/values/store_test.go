@@ -1,6 +1,7 @@
-package values
+package values_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -15,15 +16,16 @@ import (
 
 	"serf/agent"
 	"serf/agent/agenttest"
-	"serf/agent/journal"
 	"serf/agent/shared/file"
-	"serf/agent/shared/valuetable"
+	. "serf/agent/shared/values"
+	"serf/membership/valuetable"
 	"serf/sim/testutil"
 )
 
 // host is an agent as "serf agent" runs it, with a handler for the value x.
 type host struct {
 	*Store
+	agent   *agent.Agent
 	mu      sync.Mutex
 	applied []string
 	noUse   bool // it has no handler
@@ -35,6 +37,13 @@ func (h *host) Apply(text func(string) string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.applied = slices.Compact(append(h.applied, text("x")))
+}
+
+const suffix = ".values"
+
+// Write sets one value.
+func (h *host) Write(ctx context.Context, name, text string) (valuetable.Result, error) {
+	return h.agent.SetValues(ctx, map[string]string{name: text})
 }
 
 func (h *host) history() []string {
@@ -81,10 +90,11 @@ func (s *site) start(i int, changes ...func(*agent.Config)) *host {
 	if i > 0 {
 		cfg.Seeds = []string{s.Addr(0)}
 	}
-	cfg.OnStart = func(a *agent.Agent) { h.Store = Open(a, cfg.SnapshotPath, journal.New(journal.Options{})) }
+	cfg.OnStart = func(a *agent.Agent) { h.Store, h.agent = a.ForValues(), a }
 	for _, change := range changes {
 		change(&cfg)
 	}
+	cfg.SharesValues = cfg.OnStart != nil
 	a, err := agent.Start(cfg)
 	testutil.Require(s.t, err)
 	s.t.Cleanup(func() { _ = a.Shutdown() })
@@ -92,7 +102,6 @@ func (s *site) start(i int, changes ...func(*agent.Config)) *host {
 		_, _ = a.Join(s.t.Context(), cfg.Seeds, false) // tests also start hosts that are cut off
 	}
 	if h.Store != nil {
-		s.t.Cleanup(h.Close)
 		h.Run(h)
 		s.hosts[i] = h
 	}
@@ -119,6 +128,7 @@ func (s *site) want(text string) {
 	s.t.Helper()
 	for i, h := range s.hosts {
 		all, _, err := h.Read(s.t.Context())
+		synctest.Wait() // the scripts start in the background
 		if history := h.history(); err != nil || all["x"].Value != text || len(history) == 0 || history[len(history)-1] != text {
 			s.t.Errorf("host %d reads %q, %v, and has applied %q; want %q", i, all["x"].Value, err, history, text)
 		}
@@ -182,7 +192,7 @@ func TestHostThatStartedAloneIsNotTakenForCurrent(t *testing.T) {
 		h := s.start(2)
 		s.Pass(time.Minute)
 		testutil.WantList(s.t, "runs", h.history(), "on")
-		testutil.Want(s.t, "claims to be current", h.offer().IsCurrent, false)
+		testutil.Want(s.t, "claims to be current", h.Replica().IsCurrent, false)
 		if _, err := h.Write(s.t.Context(), "x", "y"); err == nil {
 			s.t.Error("a host that is cut off has accepted a write")
 		}
@@ -262,7 +272,7 @@ func TestMissedWriteIsRepaired(t *testing.T) {
 
 // writeLocally makes a write that reaches no other member.
 func (s *site) writeLocally(i int, text string, now time.Time) {
-	testutil.Require(s.t, s.hosts[i].update(func(t valuetable.Table) (valuetable.Table, error) { return t.Write("x", text, "n", now) }))
+	testutil.Require(s.t, s.hosts[i].WriteLocally(map[string]string{"x": text}, now))
 }
 
 func TestWriteOnAStaleMemberBeatsAFastClock(t *testing.T) {
@@ -303,12 +313,12 @@ func TestWriteWithSilentPeersChangesNothing(t *testing.T) {
 func TestWriteBeyondALimitChangesNothing(t *testing.T) {
 	withSite(t, 2, func(s *site) {
 		longest := strings.Repeat(`"<`, valuetable.TextBytesMax/2)
-		testutil.Require(s.t, s.hosts[0].update(func(t valuetable.Table) (_ valuetable.Table, err error) {
-			for i := 1; i < valuetable.ValuesMax && err == nil; i++ {
-				t, err = t.Write(fmt.Sprintf("%064d", i), longest, "n0", time.Now())
-			}
-			return t, err
-		}))
+		texts := map[string]string{}
+		for i := 1; i < valuetable.ValuesMax; i++ {
+			texts[fmt.Sprintf("%064d", i)] = longest
+		}
+		_, err := s.hosts[0].agent.SetValues(s.t.Context(), texts)
+		testutil.Require(s.t, err)
 		s.wantResult(s.set(0, longest), 2, 2, true)
 		before := s.read(1)
 		for _, c := range []struct{ name, text, want string }{
@@ -346,8 +356,8 @@ func TestHungDiskBlocksNeitherReadsNorAStop(t *testing.T) {
 	withSite(t, 2, func(s *site) {
 		h, hang := s.hosts[1], make(chan struct{})
 		defer close(hang)
-		content := h.disk.writer.Content
-		h.disk.writer.Content = func() []byte { defer func() { <-hang }(); return content() }
+		content := h.Writer().Content
+		h.Writer().Content = func() []byte { defer func() { <-hang }(); return content() }
 		s.wantResult(s.set(0, "from a peer"), 2, 1, false)
 		s.wantResult(s.set(1, "on"), 2, 1, false)
 		began := time.Now()
@@ -357,7 +367,6 @@ func TestHungDiskBlocksNeitherReadsNorAStop(t *testing.T) {
 		testutil.Want(s.t, "the error", h.Status().SaveErr, file.ErrHangs)
 		began = time.Now()
 		s.crash(1)
-		h.Close()
 		if took := time.Since(began); took > file.Patience+time.Second {
 			s.t.Errorf("the stop took %v", took)
 		}
@@ -379,7 +388,8 @@ func TestStoredSampleOpens(t *testing.T) {
 	withSite(t, 0, func(s *site) {
 		h := s.startWithFile(0, sample)
 		s.want("on")
-		testutil.Want(s.t, "the file that it would write", string(h.disk.writer.Content()), sample)
+		_, table, _ := DecodeFile(h.Writer().Content())
+		testutil.Want(s.t, "the floor that it would write", table.Floor, 1799100000000)
 	})
 }
 
@@ -458,18 +468,18 @@ func TestOtherClusterAtAReusedAddressGetsNothing(t *testing.T) {
 	})
 }
 
-func TestEmbeddedMemberIsUnsupported(t *testing.T) {
+func TestEmbeddedMemberHasTheValues(t *testing.T) {
 	withSite(t, 1, func(s *site) {
+		var a *agent.Agent
 		s.start(1, func(c *agent.Config) {
-			c.OnStart, c.OnMessage = nil, func(m agent.Message) { s.t.Errorf("the application got %q", m.Payload) }
+			c.OnStart, c.OnMessage = func(started *agent.Agent) { a = started }, func(m agent.Message) { s.t.Errorf("the application got %q", m.Payload) }
 		})
-		r := s.set(0, "on")
-		s.wantResult(r, 1, 1, true)
-		testutil.WantList(s.t, "unsupported", r.Unsupported, "n1")
-		began := time.Now()
-		s.want("on")
-		testutil.Want(s.t, "the time for a read", time.Since(began), 0)
-		s.Pass(time.Minute)
+		_, changed, err := a.Values(s.t.Context())
+		testutil.Require(s.t, err)
+		s.wantResult(s.set(0, "on"), 2, 2, true)
+		<-changed
+		all, _, _ := a.Values(s.t.Context())
+		testutil.Want(s.t, "the value", all["x"].Value, "on")
 	})
 }
 
@@ -493,9 +503,9 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(sample))
 	f.Add([]byte(`{"to":"bjA=","table":{"floor":3,"entries":{"x":{"value":"on","stamp":2,"by":"a"}}}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, _, _ = decodeFile(b)
-		if m, err := decodeMessage(b); err == nil && m.Table != nil {
-			if again, err := decodeMessage(encode(m)); err != nil || !again.Table.Equal(*m.Table) {
+		_, _, _ = DecodeFile(b)
+		if m, err := valuetable.DecodeMessage(b); err == nil && m.Table != nil {
+			if again, err := valuetable.DecodeMessage(valuetable.Encode(m)); err != nil || !again.Table.Equal(*m.Table) {
 				t.Errorf("the table changes on its way: %v", err)
 			}
 		}

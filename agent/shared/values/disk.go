@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,7 +16,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/agent/shared/file"
-	"serf/agent/shared/valuetable"
+	"serf/membership/valuetable"
 )
 
 const (
@@ -48,9 +49,10 @@ type disk struct {
 	damaged string // see Status.Damaged; set by load
 
 	mu    sync.Mutex
-	last  *file.Write // nil: none since the start
-	began time.Time   // of the write in progress
-	err   error       // of the last write that has ended
+	last  *file.Write       // nil: none since the start
+	began time.Time         // of the write in progress
+	err   error             // of the last write that has ended
+	kept  *valuetable.Table // see keep
 }
 
 func newDisk(path, node string, log *journal.Journal, table func() valuetable.Table) *disk {
@@ -58,12 +60,34 @@ func newDisk(path, node string, log *journal.Journal, table func() valuetable.Ta
 	d.writer = file.Writer{Path: path, Failed: d.noteResult, Repaired: func() { d.noteResult(nil) }}
 	d.writer.Content = func() []byte {
 		d.mu.Lock()
-		d.began = time.Now()
+		kept := d.kept
+		d.began, d.kept = time.Now(), nil
 		d.mu.Unlock()
-		t := encode(table())
-		return append(encode(stored{1, d.node, checksum(t), t}), '\n')
+		if kept != nil {
+			d.noteResult(file.Replace(path+ignoredSuffix, d.encode(*kept)))
+		}
+		return d.encode(table())
 	}
 	return d
+}
+
+func (d *disk) encode(table valuetable.Table) []byte {
+	t := valuetable.Encode(table)
+	return append(valuetable.Encode(stored{1, d.node, checksum(t), t}), '\n')
+}
+
+// keep makes the next write first set t aside.
+func (d *disk) keep(t valuetable.Table) {
+	if d != nil {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.kept = &t
+	}
+}
+
+func checksum(b []byte) []byte {
+	sum := sha256.Sum256(b)
+	return sum[:12]
 }
 
 // validName returns the name of a member as JSON keeps it.
@@ -101,7 +125,7 @@ func readOwn(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, errForeign // opening a pipe would block
 	}
-	content, err := file.Read(path, tableBytesMax)
+	content, err := file.Read(path, valuetable.BytesMax)
 	if err == nil && !isOwn(string(content)) {
 		return nil, errForeign
 	}
