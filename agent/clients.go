@@ -81,6 +81,14 @@ func (c ForClients) ForceLeave(ctx context.Context, node string, prune bool) err
 	return err
 }
 
+// KeySwitchedAt returns when the agent has last switched its key, or the zero time.
+func (c ForClients) KeySwitchedAt() time.Time {
+	if at := c.Agent.keySwitchedAt.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
 // Removals returns the latest members whose leave no view shows.
 func (c ForClients) Removals() *membership.Removals { return c.Agent.removals.Load() }
 

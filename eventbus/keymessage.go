@@ -72,6 +72,8 @@ type KeyResponse struct {
 	NotStored bool
 	// Rival is a member whose plan is the opposite of KeyRequest.Plan.
 	Rival string
+	// Proof shows that the sender expects a new key. Only a holder of that key can verify it.
+	Proof string
 	// Absent is the number of members that the sender knows as failed or left. Failed and Left name
 	// some of them.
 	Absent       int
@@ -79,7 +81,7 @@ type KeyResponse struct {
 }
 
 var keyResponseFields = []string{
-	"Result", "Message", "Keys", "PrimaryKey", "", "NotStored", "Rival", "Absent", "Failed", "Left",
+	"Result", "Message", "Keys", "PrimaryKey", "", "NotStored", "Rival", "Absent", "Failed", "Left", "Proof",
 }
 
 // AppendKeyResponse appends m with its type byte:
@@ -88,7 +90,7 @@ var keyResponseFields = []string{
 //
 // These fields are present only if they are set:
 //
-//	"NotStored" true  "Rival" str  "Absent" uint  "Failed" list of str  "Left" list of str
+//	"NotStored" true  "Rival" str  "Proof" str  "Absent" uint  "Failed" list of str  "Left" list of str
 func AppendKeyResponse(dst []byte, m *KeyResponse) []byte {
 	dst = append(dst, byte(TypeKeyResponse), 0x84)
 	header := len(dst) - 1
@@ -101,6 +103,9 @@ func AppendKeyResponse(dst []byte, m *KeyResponse) []byte {
 	}
 	if m.Rival != "" {
 		dst = msgpack.AppendRawString(field("Rival"), m.Rival)
+	}
+	if m.Proof != "" {
+		dst = msgpack.AppendRawString(field("Proof"), m.Proof)
 	}
 	if m.Absent > 0 {
 		dst = msgpack.AppendUint(field("Absent"), uint64(m.Absent))
@@ -151,6 +156,8 @@ func DecodeKeyResponse(b []byte) (KeyResponse, error) {
 			m.NotStored = d.Bool()
 		case "Rival":
 			m.Rival = d.Text()
+		case "Proof":
+			m.Proof = d.Text()
 		case "Absent":
 			m.Absent = int(d.Uint(math.MaxInt32))
 		case "Failed":

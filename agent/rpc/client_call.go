@@ -43,6 +43,20 @@ func (c *Client) RemoveKey(ctx context.Context, key string) (KeyResult, error) {
 	return c.keys(ctx, "remove-key", encode(keyRequest{key}))
 }
 
+// ExpectKey gives the agent the key for the next [Client.SwitchKey] on any member. No other member
+// gets the key.
+func (c *Client) ExpectKey(ctx context.Context, key string) error {
+	_, err := c.keys(ctx, "expect-key", encode(keyRequest{key}))
+	return err
+}
+
+// SwitchKey makes the expected key the only key of all members that expect it, and removes the other
+// members. It changes nothing unless without names those, or ctx is from [agent.ForceKeys]. Failed and
+// Left of the result are the removed members.
+func (c *Client) SwitchKey(ctx context.Context, without ...string) (KeyResult, error) {
+	return c.keys(ctx, "switch-key", encode(switchRequest{without}))
+}
+
 // ListKeys returns the keys of all members.
 func (c *Client) ListKeys(ctx context.Context) (KeyResult, error) {
 	return c.keys(ctx, "list-keys", nil)

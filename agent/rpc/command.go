@@ -77,6 +77,8 @@ var commands = map[string]command{
 	"use-key":          {op: control.ManageKeys, kind: kindKeys, handler: changeKey(Backend.UseKey), empty: noKeys},
 	"remove-key":       {op: control.ManageKeys, kind: kindKeys, handler: changeKey(Backend.RemoveKey), empty: noKeys},
 	"list-keys":        {op: control.ManageKeys, kind: kindKeys, handler: withoutBody((*conn).runListKeys), empty: noKeys},
+	"expect-key":       {op: control.ManageKeys, kind: kindKeys, handler: withBody((*conn).runExpectKey), empty: noKeys, isConfigured: hasLockOut},
+	"switch-key":       {op: control.ManageKeys, kind: kindKeys, handler: handler{body: true, run: (*conn).runSwitchKey}, empty: noKeys, isConfigured: hasLockOut},
 	"doctor":           {op: control.RunDoctor, handler: withBody((*conn).runDoctor), isConfigured: hasDoctor},
 	"recent-events":    {op: control.ReadEvents, handler: withoutBody((*conn).runRecentEvents)},
 	"removed":          {op: control.ReadMembers, handler: withoutBody((*conn).runRemoved)},

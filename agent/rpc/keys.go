@@ -25,6 +25,34 @@ func changeKey(change func(Backend, context.Context, string, KeyOptions) (*agent
 	}}
 }
 
+// LockOut replaces the key without sending it to members: see [agent.ForClients.ExpectKey].
+//
+// These are commands of their own. An agent that ignored an option of install-key would send the key
+// to all members.
+type LockOut interface {
+	ExpectKey(ctx context.Context, key []byte) error
+	SwitchKey(ctx context.Context, without []string, force bool) (*agent.KeyResult, error)
+}
+
+func hasLockOut(cfg *ServerConfig) bool { return cfg.LockOut != nil }
+
+func (c *conn) runExpectKey(seq uint64, q keyRequest) error {
+	key, err := base64.StdEncoding.DecodeString(q.Key)
+	if err == nil {
+		err = c.server.cfg.LockOut.ExpectKey(c.ctx, key)
+	}
+	return c.replyKeys(seq, nil, err, false)
+}
+
+func (c *conn) runSwitchKey(h requestHeader, body []byte) error {
+	q, err := decodeRequest[switchRequest](h.Command, body)
+	if err != nil {
+		return err
+	}
+	result, err := c.server.cfg.LockOut.SwitchKey(c.ctx, q.Without, h.Force)
+	return c.replyKeys(h.Seq, result, err, false)
+}
+
 func (c *conn) runListKeys(seq uint64) error {
 	result, err := c.server.backend.ListKeys(c.ctx)
 	return c.replyKeys(seq, result, err, true)

@@ -80,7 +80,8 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 		auth.Read:  {"failures", "get-coordinate", "members", "members-filtered", "members-strict", "read-values", "recent-events", "removed", "report-render", "stats", "stream", "values", "view-stats"},
 		auth.Event: {"event", "query", "relay-run", "respond"},
 		auth.Operator: {
-			"doctor", "force-leave", "install-key", "join", "leave", "list-keys", "monitor", "remove-key", "set-value", "set-values", "tags", "use-key",
+			"doctor", "expect-key", "force-leave", "install-key", "join", "leave", "list-keys", "monitor", "remove-key",
+			"set-value", "set-values", "switch-key", "tags", "use-key",
 		},
 	}
 	got := make(map[auth.Role][]string)
@@ -94,6 +95,7 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 	for role := auth.Read; role <= auth.Operator; role++ {
 		_, addr := startServer(t, &fakeBackend{}, ServerConfig{Tokens: tokenWithRole(t, role-1), Doctor: new(doctor.Doctor),
 			Values:           struct{ Values }{},
+			LockOut:          struct{ LockOut }{},
 			RelayRun:         func(context.Context, string, []byte) []byte { return nil },
 			TakeRenderReport: func(context.Context, RenderClient, RenderReport) error { return nil }})
 		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken, Timeout: hangTimeout})

@@ -61,6 +61,8 @@ type ServerConfig struct {
 	TakeRenderReport func(connection context.Context, from RenderClient, r RenderReport) error
 	// Values executes the commands values and set-value; nil means that they are not supported.
 	Values Values
+	// LockOut executes the commands expect-key and switch-key; nil means that they are not supported.
+	LockOut LockOut
 	// OnGarbage, if set, is called after each request of more than 128 KiB, like
 	// [agent.Config.OnGarbage].
 	OnGarbage func(bytes int)

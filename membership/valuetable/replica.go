@@ -42,6 +42,17 @@ func (r Replica) Settled() Replica {
 	return r
 }
 
+// Switched returns r after a lock-out has replaced all keys. The origin loses the earlier ones, so
+// that the table of a host that has missed the lock-out yields: the excluded host may have changed it.
+func (r Replica) Switched(keys Origin) Replica {
+	t := r.Table
+	if r.Sum != 0 && !t.Origin.isApart(r.Keys) {
+		t.Origin = keys
+	}
+	r.Keys = keys
+	return r.With(t)
+}
+
 func (r Replica) withKeys(t Table) Replica {
 	t.Origin = t.Origin.union(r.Keys)
 	return r.With(t)

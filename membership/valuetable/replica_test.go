@@ -132,6 +132,23 @@ func TestOnlyATableFromAnotherClusterYields(t *testing.T) {
 	}
 }
 
+// The late host has kept the old key o for a while, and has a newer text from the excluded one.
+func TestTableFromBeforeALockOutYields(t *testing.T) {
+	write := func(r Replica, text string, clock int64) Replica {
+		r, _ = r.Write(map[string]string{"db": text}, "a", "", time.Unix(clock, 0))
+		return r
+	}
+	before := write(Replica{Keys: originOf("o")}, "good", 1)
+	late := Replica{Keys: originOf("n")}.With(write(before, "bad", 2).Table).Settled()
+	a, b := exchange(t, before.Switched(originOf("n")).Settled(), late)
+	d, e := exchange(t, late, before.Switched(originOf("n")).Settled())
+	for _, r := range []Replica{a, b, d, e} {
+		if got := r.Table.Entries["db"].Text; got != "good" {
+			t.Errorf("got %q, want the text from before the lock-out", got)
+		}
+	}
+}
+
 // The last release passes entries on without their history, and tables without their origin.
 func TestLastReleaseErasesNoHistory(t *testing.T) {
 	rich, _ := Table{Origin: originOf("k")}.Write(map[string]string{"db": "x"}, "a", "root", time.Unix(5, 0))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"serf/agent"
 	"serf/agent/auth"
 	"serf/agent/journal"
 	"serf/agent/rpc"
@@ -51,6 +52,7 @@ func (a *agentProcess) serveRPC() error {
 		Left:         a.onLeft,
 		Doctor:       a.doctor,
 		Values:       a.values,
+		LockOut:      agent.ForClients{Agent: a.agent},
 		RelayRun:     a.runs.Relay,
 		OnGarbage:    collectGarbage,
 		OnRefusal:    a.handlers.NoteRefusal,

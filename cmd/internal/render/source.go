@@ -175,6 +175,7 @@ type summary struct {
 	generation   string // of the members; empty if the agent does not report it
 	name, state  string // HashiCorp Serf has no state
 	removals     int    // changes with the result of rpc.Client.Removed; 0 if the agent does not report it
+	keySwitched  string // a time, or empty
 	isUnanswered bool
 	suspects     map[string]string // never nil
 }
@@ -190,6 +191,7 @@ func (s *source) readSummary(ctx context.Context) (summary, error) {
 	return summary{
 		connection: s.connections, generation: stats["view"]["generation"], name: stats["agent"]["name"], removals: removals,
 		state: stats["view"]["state"], isUnanswered: score > 0, suspects: maps.Collect(maps.All(stats["suspects"])),
+		keySwitched: stats["view"]["key_switched"],
 	}, err
 }
 
@@ -226,6 +228,7 @@ func (s *source) newReading(before summary, members []rpc.Member, after summary)
 		Trusted: r.err == nil, Unanswered: after.isUnanswered, Self: after.name, Connection: after.connection,
 		Members: make([]serverlist.Member, len(members)),
 	}
+	r.view.KeySwitchedAt, _ = time.Parse(time.RFC3339, after.keySwitched) // zero if it is empty
 	for i, m := range members {
 		ip, _ := netip.AddrFromSlice(m.Addr) // the rule ignores an invalid address
 		// The agent may report the failure between two requests. The check must not stop then.

@@ -163,7 +163,7 @@ func (k *Ring) Set(token effect.Token, keys [][]byte) (*effect.KeyChange, error)
 		return nil, errKeysFull
 	case slices.ContainsFunc(keys, func(key []byte) bool { return CheckKey(key) != nil }):
 		return nil, errKeySize
-	case len(k.pending) >= keyChangesMax:
+	case len(k.Waiting()) >= keyChangesMax: // the queries of other members must not block a lock-out
 		return nil, effect.ErrBusy
 	}
 	return k.change(cloneKeys(keys), Request{IsLocal: true, Token: token}), nil

@@ -149,3 +149,13 @@ func TestRejectedSetChangesNoKey(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitingQueriesDoNotBlockSet(t *testing.T) {
+	k := New([][]byte{key(0)})
+	for range keyChangesMax {
+		_, err := k.OnQuery(eventbus.QueryID{}, eventbus.QueryInstallKey, key(1))
+		testutil.Require(t, err)
+	}
+	_, err := k.Set(1, [][]byte{key(2)})
+	testutil.Require(t, err)
+}

@@ -92,6 +92,11 @@ func (k *Keeper) SetKeys(now time.Time, keys [][]byte) {
 	k.Set(now, r)
 }
 
+// SwitchKeys is SetKeys for a lock-out: see valuetable.Replica.Switched.
+func (k *Keeper) SwitchKeys(now time.Time, keys [][]byte) {
+	k.Set(now, k.replica.Switched(valuetable.NewOrigin(keys)))
+}
+
 // Write is valuetable.Replica.Write for the local replica.
 func (k *Keeper) Write(now time.Time, texts map[string]string, user string) error {
 	r, err := k.replica.Write(texts, k.env.Name(), user, now)

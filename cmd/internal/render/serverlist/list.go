@@ -187,11 +187,16 @@ func (l *List) observe(now time.Time, v View) (ignored []Change) {
 		if status[name] == "" {
 			l.observeAbsence(now, v, e)
 		}
-		if status[name] != "alive" && occupied[e.Gossip] {
+		switch {
+		case status[name] != "alive" && occupied[e.Gossip]:
 			// A new host has got the address of a dead one. It might pass the check for another
 			// site.
 			delete(l.Known, name)
 			ignored = append(ignored, Change{Server: e.Server, Reason: "another member has its address"})
+		case status[name] == "" && e.Left && v.isNearSwitch(e.Seen):
+			// Its server passes the check, and as a reserve it could return at any time.
+			delete(l.Known, name)
+			ignored = append(ignored, Change{Server: e.Server, Reason: "the member was locked out"})
 		}
 	}
 	return ignored

@@ -51,6 +51,9 @@ func parseView(text string) View {
 		case "unanswered":
 			v.Unanswered = true
 			continue
+		case "switched":
+			v.KeySwitchedAt = start
+			continue
 		case "restarted":
 			v.Connection++
 			continue
@@ -143,6 +146,11 @@ func TestRule(t *testing.T) {
 		"moved during a doubt":     {{view: "doubtful a,@x b c", want: "b c"}},
 		"address reused":           {{view: "a,failed b c d,@a,untagged,excluded", want: "b c"}, {view: "a,failed b c", want: "b c"}},
 		"failed":                   {{view: "a,failed b,failed c", sick: "b", want: "a c"}},
+		"locked out":               {{view: "switched c", want: "c"}},
+		"switched alone":           {{view: "switched " + cut, want: "a b c"}},
+		"failed after a lock-out":  {{view: "switched a,failed b,failed c", want: "a b c"}},
+		"left after a lock-out":    {{view: "switched a,left b,left c", want: "a b c"}},
+		"pruned long afterwards":   {{view: "switched a b c", after: ForgetAfter, want: "a b c"}, {view: "switched c", want: "a b c"}},
 		"failed while down":        {{view: "a,failed,down b c", want: "b c"}},
 		"never announced":          {{view: "a b c d,failed", want: "a b c"}, {view: "doubtful a b c e", want: "a b c"}},
 		"cut off":                  {{view: cut, sick: "c", want: "a b"}},

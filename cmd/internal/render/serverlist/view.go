@@ -74,6 +74,14 @@ type View struct {
 	// Removed has the members that the agent knows to have left or been pruned, even if it never
 	// listed them. It says nothing about those in Members, which may have returned.
 	Removed map[string]bool
+	// KeySwitchedAt is when the agent has locked out all members without its new key, or zero.
+	KeySwitchedAt time.Time
+}
+
+// isNearSwitch reports whether a pruned member that was last seen at the given time was locked out.
+// The switch prunes such members within seconds. A member that has only failed or left may be trusted.
+func (v View) isNearSwitch(seen time.Time) bool {
+	return !v.KeySwitchedAt.IsZero() && seen.Sub(v.KeySwitchedAt) < ForgetAfter
 }
 
 // Member is a member of a View.

@@ -28,9 +28,19 @@ class Call(unittest.TestCase):
         result = call_decide(listed=["a"], plans=plans, surveys=[])
         self.assertEqual(result.stderr, "")
         decision = json.loads(result.stdout)
-        self.assertEqual(decision["order"], {"together": [], "serial": ["a"]})
+        self.assertEqual(decision["order"], {"together": [], "serial": ["a"], "locks_out": False})
         self.assertEqual(decision["changes"], {"a": ["write a file"]})
         self.assertEqual(decision["orders"]["a"]["key"], "old")
+
+    def test_a_lock_out_needs_all_hosts_and_names_none_of_them(self) -> None:
+        plans = [("a", json.dumps(asdict(propose(running("a")))), "")]
+        result = call_decide(listed=["a"], plans=plans, surveys=[], lock_out="x, y")
+        orders = json.loads(result.stdout)["orders"]["a"]
+        self.assertEqual((orders["locked_out"], len(orders["next_key"])), (["x", "y"], 44))
+        result = call_decide(listed=["a"], plans=plans, surveys=[], lock_out="a")
+        self.assertIn("Remove a from the inventory", result.stderr)
+        result = call_decide(listed=["a", "b"], plans=plans, surveys=[], lock_out="x")
+        self.assertIn("--limit omits b", result.stderr)
 
     def test_each_problem_gets_one_line(self) -> None:
         result = call_decide(listed=[], plans=[("a", "", 'No\n"x".'), ("b", "", "No.")], surveys=[])

@@ -94,7 +94,8 @@ class Values(unittest.TestCase):
     def test_settings(self) -> None:
         given = {"Log_Level": "DEBUG", "retry_join": ["a"], "tags_file": host.TAGS}
         self.assertEqual(json.loads(wanted(serf_settings=given).files[host.CONFIG].content), {
-            "advertise": "10.0.0.0/24", "log_level": "DEBUG", "retry_join": ["10.0.0.2", "a"],
+            "advertise": "10.0.0.0/24", "log_level": "DEBUG",
+            "retry_join": ["file:/etc/serf/seeds", "a"],
             "encrypt_key_file": host.KEY, "keyring_file": host.KEYRING, "tags_file": host.TAGS})
 
     def test_tags(self) -> None:
@@ -109,7 +110,7 @@ class Values(unittest.TestCase):
         entries = [file(dest="/none/empty", content=None, src="a"), file(mode="644"),
                    file(dest="/none/b", content=None, src="b")]
         files = wanted(":\n:Yg==\n", serf_files=entries).files
-        self.assertEqual(list(files), ["/none/empty", "/none/a", "/none/b", host.CONFIG])
+        self.assertEqual(list(files), ["/none/empty", "/none/a", "/none/b", host.SEEDS, host.CONFIG])
         self.assertEqual([f.content for f in files.values()][:3], [b"", SECRET.encode(), b"b"])
         self.assertEqual(files["/none/a"][1:], (USER.pw_uid, USER.pw_gid, 0o644))
 

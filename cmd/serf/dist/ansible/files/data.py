@@ -62,7 +62,7 @@ class Proposal:
 
 @dataclass
 class Orders:
-    """Orders is the input of the steps change, verify and doctor on one host."""
+    """Orders is the input of the steps after decide on one host."""
 
     key: str
     old_key: str | None  # at the inspection
@@ -70,6 +70,8 @@ class Orders:
     peers: list[str]  # the members that the agent must list after its change
     members: list[str]  # the members that the agent must list at the end of the run
     silent: list[str]  # the hosts outside --limit that could not be inspected
+    next_key: str | None = None  # replaces key in a lock-out
+    locked_out: list[str] = field(default_factory=list)  # the members that must not get next_key
 
 
 @dataclass
@@ -78,6 +80,7 @@ class Order:
 
     together: list[str]  # first, because they have no running agent
     serial: list[str]
+    locks_out: bool = False  # afterwards, on all hosts
 
 
 @dataclass

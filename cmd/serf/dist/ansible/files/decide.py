@@ -15,7 +15,7 @@ Run = Dict[str, Proposal]
 
 
 def main(listed: list[str], plans: list[tuple[str, str, str]],
-         surveys: list[tuple[str, str | None]]) -> Decision:
+         surveys: list[tuple[str, str | None]], lock_out: str | None = None) -> Decision:
     """plans has name, output and error of each host in the run, and surveys has the other hosts."""
     inside = {name: json.loads(output) if output else {"problem": error or "Python failed."}
               for name, output, error in plans}
@@ -24,7 +24,28 @@ def main(listed: list[str], plans: list[tuple[str, str, str]],
     if problems:
         raise Stop(*(f"{', '.join(names)}: {text}" for text, names in problems.items()))
     run = {name: Proposal(Facts(**h.pop("facts")), **h) for name, h in inside.items()}
-    return decide(listed, run, {name: Facts(**h) for name, h in outside.items()})
+    decision = decide(listed, run, {name: Facts(**h) for name, h in outside.items()})
+    if lock_out is not None:
+        add_lock_out(decision, listed, run, lock_out)
+    return decision
+
+
+def add_lock_out(decision: Decision, listed: list[str], run: Run, lock_out: str) -> None:
+    """Orders a new key for the run's hosts. lock_out is empty if only the key has leaked."""
+    names = [text.strip() for text in lock_out.split(",") if text.strip()]
+    own = {*listed, *(p.new_name for p in run.values()), *(p.facts.name for p in run.values())}
+    if own & set(names):
+        raise Stop(f"Remove {', '.join(sorted(own & set(names)))} from the inventory. Otherwise this "
+                   "or the next run would hand over the new key.")
+    omitted = [name for name in listed if name not in run]
+    if omitted:
+        raise Stop(f"A lock-out needs all hosts, but --limit omits {', '.join(omitted)}. If a host "
+                   "is down, remove it from the inventory for now, and add it to serf_lock_out.")
+    key = generate_key()
+    decision.order.locks_out = True
+    for name, orders in decision.orders.items():
+        orders.next_key, orders.locked_out = key, names
+        decision.changes[name].append("replace the key" + "".join(f", lock out {n}" for n in names))
 
 
 def decide(listed: list[str], run: Run, others: Hosts) -> Decision:
@@ -116,6 +137,10 @@ def create_key(hosts: Hosts, silent: list[str]) -> str:
     if used:
         raise Stop(f"No key was found, but the cluster is not new: {', '.join(used)} had a key. "
                    "Restore /etc/serf/gossip.key on one host.")
+    return generate_key()
+
+
+def generate_key() -> str:
     return base64.b64encode(os.urandom(32)).decode()
 
 

@@ -1,7 +1,7 @@
 """Runs one step of the playbook: main.py STEP calls main() of STEP.py.
 
-The steps are, in order: plan (or survey, outside --limit), decide, change, verify and doctor.
-data.py has the types of their arguments and results.
+The steps are, in order: plan (or survey, outside --limit), decide, change, verify, expect, switch,
+store and doctor. data.py has the types of their arguments and results.
 
 Standard input is a JSON object with the arguments of the step, so that no secret is on a command
 line. It also has the scripts of this folder, so that a step costs only one task of Ansible. The

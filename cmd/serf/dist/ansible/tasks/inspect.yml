@@ -80,7 +80,7 @@
   ansible.builtin.command:
     argv: ["{{ ansible_playbook_python }}", -Ic, "{{ _serf_main }}", decide]
     stdin: >-
-      {{ {'code': _serf_code, 'listed': groups.serf,
+      {{ {'code': _serf_code, 'listed': groups.serf, 'lock_out': serf_lock_out | default(none),
           'plans': ansible_play_hosts_all | zip(_serf_plans | map(attribute='stdout', default=''),
                                                _serf_plans | map(attribute='stderr', default='')) | list,
           'surveys': _serf_surveys | default([])} | to_json }}

@@ -10,7 +10,7 @@
   until: _serf_result.get('rc') != 75  # busy
   retries: 360
   delay: 5
-  changed_when: _serf_step == 'change' and _serf_result.get('rc') != 75
+  changed_when: _serf_step in ['change', 'store'] and _serf_result.get('rc') != 75
   failed_when: false
   ignore_errors: true  # after the last retry
   no_log: true

@@ -1,0 +1,13 @@
+"""Writes the key of a lock-out to the key file."""
+from __future__ import annotations
+
+import change
+import survey
+from data import Inventory, Orders
+from host import Stop
+
+
+def main(inventory: Inventory, orders: Orders) -> None:
+    if not orders.next_key or survey.primary_key() != orders.next_key:
+        raise Stop("The agent has not stored the new key. Run sudo serf doctor on the host.")
+    change.write_key(orders.next_key, has_old_key=False)
