@@ -157,7 +157,7 @@ func TestOverloadedAgentIsNotBlamedOnTheMember(t *testing.T) {
 				return c.Forward(ctx, member, body)
 			}
 			wire.Pause(ctx, time.Second, nil)
-			return wire.Encode(wire.Relayed{Error: runlink.ErrOverloaded.Error()}), ctx.Err()
+			return wire.Encode(wire.Relayed{Error: runlink.ErrOverloaded.Error(), Cause: wire.FullCause{Overloaded: true}}), ctx.Err()
 		}
 		c.Want(fmt.Sprint("n1 unknown: ", runlink.ErrOverloaded))
 	})

@@ -162,11 +162,11 @@ func (c *Caller) attempt(ctx context.Context, member string, body []byte, timeou
 		}
 		return nil, wire.Relayed{Error: "timeout"}
 	}
-	r, err := wire.DecodeRelayed(b)
+	r, err := wire.Decode[wire.Relayed](b)
 	if r.Error != "" {
 		return nil, r
 	}
-	answer, replyErr := wire.DecodeReply(r.Reply)
+	answer, replyErr := wire.Decode[wire.Reply](r.Reply)
 	if err := cmp.Or(err, replyErr); err != nil {
 		return nil, wire.Relayed{Error: err.Error()}
 	}

@@ -282,10 +282,10 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 		Marked: s.state.KeepsTurn || (s.job != nil && s.job.isMarked), Behind: s.needsCatchUp(now) && !isAhead,
 		RecordError: s.catchUp.obstacle(now), LastError: s.lastError,
 		Failed: s.peers.failed[:min(len(s.peers.failed), namesMax)], Reserves: s.peers.reserves[:min(len(s.peers.reserves), namesMax)],
-		HasLeases: true, History: s.state.History(), Running: s.running(now), Rollback: s.rollback,
+		History: s.state.History(), Running: s.running(now), Rollback: s.rollback,
 		LacksHistory: s.state.LacksHistory, Starting: s.uptime.isStarting() || s.isStillBusy(), Unsteady: s.isUnsteady(now),
 		Stopped: s.commands.stopped, StoppedBy: s.commands.stoppedBy,
-		CommitsEarly: true, Leased: s.state.Leased, LeaseLeft: s.leaseLeft(now), ServedDuring: s.servedDuring,
+		Leased: s.state.Leased, LeaseLeft: s.leaseLeft(now), ServedDuring: s.servedDuring,
 		FailedVersion: s.failedVersion, FailedCheck: s.failedCheck, FailedOn: s.peers.failedOn, RestoredIn: s.restoredIn,
 	}
 	status.IsMarkIdle = s.state.KeepsTurn && s.job == nil

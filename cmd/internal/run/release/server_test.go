@@ -246,8 +246,8 @@ func TestStatusReportsTheStateAndAStop(t *testing.T) {
 	b.StopReleases(b.now, 1, "an earlier stop")
 	want(t, "the status", b.status(), Status{
 		Wanted: releaseOf(1).Stamp, Installed: releaseOf(2).Stamp, Highest: releaseOf(2).Stamp, Version: "v0",
-		CommitsEarly: true, LeaseLeft: leaseTime - tick,
-		Health: Serving, Stored: true, HasLeases: true, Stopped: Stamp{Millis: 3}, StoppedBy: "stopped by ci",
+		LeaseLeft: leaseTime - tick,
+		Health:    Serving, Stored: true, Stopped: Stamp{Millis: 3}, StoppedBy: "stopped by ci",
 		History: []Wanted{{Version: "v1", Signer: "ci", Millis: 1, Released: 7}},
 	})
 	b.StopReleases(b.now, 5, "stopped by bob")

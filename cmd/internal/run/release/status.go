@@ -85,11 +85,6 @@ type Status struct {
 	FailedOn      string        // another server on which the wanted version has failed
 	ServedDuring  string        // the version of the release in progress when it last served
 	RestoredIn    Stamp         // the last release for which Server.restoresWanted was true
-
-	// Both are always true. Only the command of the previous version of serf reads them: without
-	// them, it gives no version a lease, and undoes a rollback after one failed install. The
-	// version after 1.0.0 can stop sending them.
-	HasLeases, CommitsEarly bool
 }
 
 // AnyAge is the PassAgeMax of an asker that only looks. Quicker attempts would let a short hiccup

@@ -51,18 +51,7 @@ func garble(r *wire.Reply) {
 	}
 }
 
-// omitCauses leaves a reply only its texts, as in the previous release.
-func omitCauses(r *wire.Reply) {
-	r.Cause, r.HasCause = wire.FullCause{}, false
-	if r.Preflight != nil {
-		r.Preflight.ObstacleCause, r.Preflight.BalancerCause = wire.FullCause{}, wire.FullCause{}
-	}
-	if r.Status != nil {
-		r.Status.Paused = false
-	}
-}
-
-func TestCausesNeedOnlyFieldsOrOnlyTexts(t *testing.T) {
+func TestCausesNeedOnlyFields(t *testing.T) {
 	type site = *runtest.ReleaseSite
 	pause := func(s site) {
 		s.Change(func() {
@@ -115,36 +104,34 @@ func TestCausesNeedOnlyFieldsOrOnlyTexts(t *testing.T) {
 			s.Crash(2)
 		}},
 	} {
-		for form, change := range map[string]func(*wire.Reply){"fields": garble, "texts": omitCauses} {
-			t.Run(name+"/"+form, func(t *testing.T) {
-				runtest.InReleaseSite(t, 3, func(s site) {
-					s.Release("v1").Want(0, "n0 ok", "n1 ok", "n2 ok")
-					for _, h := range s.Hosts {
-						h.Network.Serve(func(ctx context.Context, q runlink.Request) []byte {
-							r, _ := wire.Decode[wire.Reply](wire.Encode(h.Reply(ctx, q))) // a deep copy
-							change(&r)
-							return wire.Encode(r)
-						})
+		t.Run(name, func(t *testing.T) {
+			runtest.InReleaseSite(t, 3, func(s site) {
+				s.Release("v1").Want(0, "n0 ok", "n1 ok", "n2 ok")
+				for _, h := range s.Hosts {
+					h.Network.Serve(func(ctx context.Context, q runlink.Request) []byte {
+						r, _ := wire.Decode[wire.Reply](wire.Encode(h.Reply(ctx, q))) // a deep copy
+						garble(&r)
+						return wire.Encode(r)
+					})
+				}
+				trials := []*runtest.ReleaseTrial{s.Release("v2")}
+				if tt.before != nil {
+					tt.before(s)
+					trials = append([]*runtest.ReleaseTrial{s.DryRun("v2")}, trials...)
+				}
+				if tt.afterScript != nil {
+					s.Change(func() { s.Hosts[0].OnEnd = func(string) { tt.afterScript(s) } })
+				}
+				for _, c := range trials {
+					got := &resultOfN0{Observer: c, onResult: func() {}}
+					if tt.afterOK != nil {
+						got.onResult = func() { tt.afterOK(s) }
 					}
-					trials := []*runtest.ReleaseTrial{s.Release("v2")}
-					if tt.before != nil {
-						tt.before(s)
-						trials = append([]*runtest.ReleaseTrial{s.DryRun("v2")}, trials...)
-					}
-					if tt.afterScript != nil {
-						s.Change(func() { s.Hosts[0].OnEnd = func(string) { tt.afterScript(s) } })
-					}
-					for _, c := range trials {
-						got := &resultOfN0{Observer: c, onResult: func() {}}
-						if tt.afterOK != nil {
-							got.onResult = func() { tt.afterOK(s) }
-						}
-						c.Observer = got
-						c.Perform(s.T.Context())
-						testutil.WantEqual(s.T, fmt.Sprintf("the cause of %q (dry run: %v)", got.result.Detail, c.DryRun), got.result.Cause, tt.want)
-					}
-				})
+					c.Observer = got
+					c.Perform(s.T.Context())
+					testutil.WantEqual(s.T, fmt.Sprintf("the cause of %q (dry run: %v)", got.result.Detail, c.DryRun), got.result.Cause, tt.want)
+				}
 			})
-		}
+		})
 	}
 }

@@ -67,15 +67,3 @@ func TestServerWithoutAFileIsListedAsUnsupported(t *testing.T) {
 		testutil.WantEqual(s.T, "n1", servers[1], wire.ReleaseStatus{Member: "n1", Service: "http", State: "unsupported", Error: releasemember.DetailNoReleaseFile, NoReleases: true})
 	})
 }
-
-// The command of the previous version of serf reads these fields. See release.Status.
-func TestStatusHasTheFieldsForThePreviousCommand(t *testing.T) {
-	runtest.InReleaseSite(t, 1, func(s *runtest.ReleaseSite) {
-		reply := s.Send("n0", wire.NewQuestion("http", release.Question{Server: "n0", PassAgeMax: release.Freshness}))
-		got, err := wire.Decode[struct {
-			Status struct{ HasLeases, CommitsEarly bool }
-		}](wire.Encode(reply))
-		testutil.Require(s.T, err)
-		testutil.WantEqual(s.T, "HasLeases and CommitsEarly", got.Status.HasLeases && got.Status.CommitsEarly, true)
-	})
-}

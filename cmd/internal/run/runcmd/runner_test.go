@@ -173,8 +173,9 @@ func TestNoScriptStartsDuringThePromptForAPassphrase(t *testing.T) {
 
 func TestKeyIsRejectedOnlyIfAnotherCouldHelp(t *testing.T) {
 	for r, want := range map[*wire.Reply]bool{
-		wire.Refusal(wire.Denied, wire.DetailKeyNotAllowed+": expired"): true, wire.Refusal(wire.Denied, wire.DetailNeedsSignature): true,
-		wire.Refusal(wire.Denied, wire.DetailNoSigners): false, wire.Refusal(wire.Denied, wire.DetailTagsDiffer): false, wire.Refusal(wire.NoHandler, wire.DetailNeedsSignature): false,
+		{State: wire.Denied, Cause: wire.FullCause{RejectsKey: true}}:    true,
+		{State: wire.Denied, Detail: wire.DetailNoSigners}:               false,
+		{State: wire.NoHandler, Cause: wire.FullCause{RejectsKey: true}}: false,
 	} {
 		r.ExitStatus = new(0)
 		withStub(t, 1, plan{"prepare": {says(*r)}}, func(c *stub) {

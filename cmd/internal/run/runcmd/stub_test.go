@@ -79,8 +79,8 @@ func (a answer) after(delay time.Duration) answer {
 var (
 	refused    = fails(wire.Relayed{Error: "connection refused"})
 	closed     = fails(wire.Relayed{Error: "EOF", Closed: true})
-	left       = fails(wire.Relayed{Error: "member has left", Gone: true})
-	overloaded = fails(wire.Relayed{Error: runlink.ErrOverloaded.Error()})
+	left       = fails(wire.Relayed{Error: "member has left", Gone: true, Cause: wire.FullCause{MemberLeft: true, TargetLeft: true}})
+	overloaded = fails(wire.Relayed{Error: runlink.ErrOverloaded.Error(), Cause: wire.FullCause{Overloaded: true}})
 	wantsKey   = says(wire.Reply{State: wire.StatePrepared, Version: wire.Version, NeedsSignature: true, Signer: "alice"})
 )
 

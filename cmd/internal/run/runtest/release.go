@@ -172,7 +172,6 @@ func (s *ReleaseSite) Release(version string) *ReleaseTrial {
 }
 
 func (c *ReleaseTrial) Relapsed(r runcmd.Result) {
-	c.checkCause(r)
 	c.Results[r.Member] = r
 }
 

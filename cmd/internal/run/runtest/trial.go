@@ -103,30 +103,13 @@ func (c *Trial) Relapsed(r runcmd.Result) {
 	if before := c.Results[r.Member]; before.Outcome != wire.OK || strings.HasPrefix(before.Detail, "was ok") {
 		c.World.T.Errorf("%s has relapsed after %+v", r.Member, before)
 	}
-	c.checkCause(r)
 	c.Results[r.Member] = r
-}
-
-// checkCause checks that a result has the cause that its text has in a reply of the previous
-// release, so that the advice is the same during an upgrade.
-func (c *Trial) checkCause(r runcmd.Result) {
-	old, _ := wire.DecodeReply(wire.Encode(wire.Reply{State: r.Outcome, Detail: r.Detail}))
-	want := old.Cause.Cause
-	// The command of a release adds these.
-	want.Reverted, want.MayGoOn, want.Unanswered = r.Cause.Reverted, r.Cause.MayGoOn, r.Cause.Unanswered
-	if r.Cause != want {
-		c.World.T.Errorf("%s: %q has the cause %+v, want %+v", r.Member, r.Detail, r.Cause, want)
-	}
-	if r.KeyRejected != old.RejectsKey() {
-		c.World.T.Errorf("%s: %q has KeyRejected %v", r.Member, r.Detail, r.KeyRejected)
-	}
 }
 
 func (c *Trial) Finished(r runcmd.Result) {
 	if _, twice := c.Results[r.Member]; twice {
 		c.World.T.Errorf("%s has two outcomes", r.Member)
 	}
-	c.checkCause(r)
 	c.Results[r.Member], c.FinishedAfter[r.Member] = r, time.Since(c.Began)
 }
 

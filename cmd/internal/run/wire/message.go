@@ -160,7 +160,7 @@ type Reply struct {
 	Signer  string // first field of the line that allows the key
 
 	Cause    FullCause // of Detail, or of Drain
-	HasCause bool      // set in each reply of a member; see DecodeReply
+	HasCause bool      // set in each reply of a member; only the last release reads it
 
 	// After a prepare, in the state prepared or busy.
 	Challenge      []byte
@@ -201,7 +201,7 @@ type Relayed struct {
 	Gone   bool // the member has failed, has left or is not known
 
 	Cause    FullCause // of Error
-	HasCause bool      // set in each message of an agent; see DecodeRelayed
+	HasCause bool      // set in each message of an agent; only the last release reads it
 }
 
 // AsReply returns the reason why there is no reply as the detail of an outcome.

@@ -86,8 +86,8 @@ type DrainReply struct {
 // These are the reasons of a load balancer that have a field in Cause. Their texts continue a
 // sentence.
 var (
-	ErrLastServer      = errors.New(detailLastServer)
-	ErrOthersUnreached = errors.New(detailUnreached)
+	ErrLastServer      = errors.New("has no other working server")
+	ErrOthersUnreached = errors.New("cannot connect to any other server")
 )
 
 // Preflight is the result of the tests that a server makes for the dry run of a release.
