@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"serf/agent/shared/file"
 )
 
 // This file writes to the paths that options name. A regular file is replaced in one step. Other
@@ -89,24 +92,12 @@ func (p *program) writeTo(option, path string, write func(io.Writer) error) erro
 // replace replaces the file of an option by the output of write. After an error, the old file is
 // unchanged.
 func replace(option, path string, write func(io.Writer) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".serfsim-*")
-	if err != nil {
+	var content bytes.Buffer
+	if err := write(&content); err != nil {
+		return err
+	}
+	if err := file.ReplaceShared(path, content.Bytes(), nil, 0o644); err != nil {
 		return fmt.Errorf("%s: %w", option, err)
 	}
-	defer os.Remove(f.Name()) // fails after a successful rename
-	if err := write(f); err != nil {
-		return errors.Join(err, f.Close())
-	}
-	mode := os.FileMode(0o644)
-	if old, err := os.Stat(path); err == nil { // a private report stays private
-		mode = old.Mode().Perm()
-	}
-	err = f.Chmod(mode)
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	return err
+	return nil
 }

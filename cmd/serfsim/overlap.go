@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"serf/agent/shared/file"
 )
 
 // This file keeps a command from overwriting its own input or results, or the results of any sweep.
@@ -31,9 +33,6 @@ const (
 	rolePart  = "the part"
 )
 
-// linksMax ends the search for the target of a link that leads to itself. It is the limit of Linux.
-const linksMax = 40
-
 // locate identifies the file at path, which need not exist.
 func locate(role, path string) usedFile {
 	f := usedFile{role: role, path: path}
@@ -41,19 +40,8 @@ func locate(role, path string) usedFile {
 		f.info = info
 		return f
 	}
-	// A sweep creates the target of a link. The path must not be cleaned, because "link/.." is not
-	// the directory that contains the link.
-	dir, name := filepath.Split(path)
-	for range linksMax {
-		target, err := os.Readlink(dir + name)
-		if err != nil {
-			break
-		}
-		if !filepath.IsAbs(target) {
-			target = dir + target
-		}
-		dir, name = filepath.Split(target)
-	}
+	target, _ := file.Target(path) // a sweep creates the target of a link
+	dir, name := filepath.Split(target)
 	if info, err := os.Stat(dir + "."); err == nil {
 		f.info, f.newName = info, name
 	}

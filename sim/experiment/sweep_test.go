@@ -331,7 +331,7 @@ func TestErrorsOfSweepFilesPointToTheMistake(t *testing.T) {
 		{"{\"scenario\": \"crash\",\n \"nodes\": [5, 8,]}", "line 2, column 17: invalid character ']'", false},
 		{`{"scenario": "é" "nodes": 5}`, "line 1, column 18: invalid character", false},
 		{`{“scenario”: "crash"}`, "line 1, column 2: invalid character", false},
-		{`{"scenario": "C:\users"}`, "line 1, column 19: invalid", false},
+		{`{"scenario": "C:\users"}`, "line 1, column 17: invalid", false},
 		{"{\"scenario\": \"crash\"\n", "line 1, column 21: unexpected EOF", false},
 		{"", "line 1, column 1: unexpected EOF", false},
 		{"{\"scenario\": \"crash\"}\n }", "line 2, column 2: unexpected data", false},

@@ -3,12 +3,12 @@ package sweep
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"sort"
 	"strings"
 	"unicode/utf8"
 
@@ -46,10 +46,10 @@ func (s *Sweep) decodeStrictly(b []byte, known *Scenarios) error {
 
 // checkSyntax returns an error with a position unless b is one JSON value.
 func checkSyntax(b []byte) error {
-	d := json.NewDecoder(bytes.NewReader(b))
-	err := d.Decode(new(json.RawMessage))
-	if isSyntaxError(err) {
-		return fmt.Errorf("%s: %w", positionAfter(beforeSyntaxError(b)), err)
+	d := jsontext.NewDecoder(bytes.NewReader(b), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	_, err := d.ReadValue()
+	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("%s: %w", positionAfter(b[:e.ByteOffset]), e.Err)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", positionAfter(bytes.TrimRight(b, jsonSpace)), io.ErrUnexpectedEOF)
@@ -58,19 +58,6 @@ func checkSyntax(b []byte) error {
 		return fmt.Errorf("%s: unexpected data after the JSON object", positionAfter(b[:len(b)-len(rest)]))
 	}
 	return nil
-}
-
-func isSyntaxError(err error) bool {
-	_, ok := errors.AsType[*json.SyntaxError](err)
-	return ok
-}
-
-// beforeSyntaxError returns the longest beginning of b that has no syntax error. The offset in
-// json.SyntaxError depends on the version of Go.
-func beforeSyntaxError(b []byte) []byte {
-	return b[:sort.Search(len(b), func(i int) bool {
-		return isSyntaxError(json.NewDecoder(bytes.NewReader(b[:i+1])).Decode(new(json.RawMessage)))
-	})]
 }
 
 // positionAfter returns the line and the column of the character that follows text.
