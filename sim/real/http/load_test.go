@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/netip"
 	"os"
 	"os/exec"
 	"slices"
@@ -19,11 +18,10 @@ import (
 	"time"
 
 	"serf/agent/rpc"
-	"serf/membership"
 	"serf/sim/real/process"
 	"serf/sim/testutil"
+	"serf/sim/testutil/standin"
 	"serf/swim"
-	"serf/transport/envelope"
 )
 
 const (
@@ -35,8 +33,8 @@ const (
 // crowd is an agent whose other members are one socket of the test.
 type crowd struct {
 	*process.Agent
-	url    string
-	socket *net.UDPConn
+	url  string
+	host standin.Host
 }
 
 // startCrowd starts an agent with limited memory, and announces n members with four tags to it.
@@ -55,47 +53,13 @@ func startCrowd(t testing.TB, n int) *crowd {
 	a.Wrapper = []string{"prlimit", fmt.Sprint("--data=", 256<<20)}
 	// An agent that was idle has one processor for the first seconds of a load.
 	a.Prepare = func(cmd *exec.Cmd) { cmd.Env = append(os.Environ(), "GOMAXPROCS=1") }
-	a.MustStart(t)
-	socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(network+".2:0")))
-	must(err)
-	t.Cleanup(func() { _ = socket.Close() })
-	c := &crowd{Agent: a, url: "http://" + network + ".1:7380", socket: socket}
-	go c.respond()
-
-	var state swim.State
-	for i := range n {
-		tags := map[string]string{"role": "web", "dc": "east", "version": "1.4.2", "rack": fmt.Sprint(i % 50)}
-		state.Members = append(state.Members, swim.MemberState{Incarnation: 1, Status: swim.Alive, Info: &swim.Info{
-			Name: fmt.Sprintf("web%04d", i), Addr: socket.LocalAddr().(*net.UDPAddr).AddrPort(),
-			Meta: membership.AppendTags(nil, 5, tags), Versions: swim.ParseVersions([]byte{1, 5, 2, 2, 5, 5}),
-		}})
-	}
-	conn, err := net.Dial("tcp", a.Bind)
-	must(err)
-	defer conn.Close()
-	_, err = conn.Write(swim.AppendState(nil, &state))
-	must(err)
-	_, _ = io.Copy(io.Discard, conn)
+	_, host := standin.Start(t, network+".2", n, func(i int) map[string]string {
+		return map[string]string{"role": "web", "dc": "east", "version": "1.4.2", "rack": fmt.Sprint(i % 50)}
+	})
+	a.MustStart(t, "-join="+host.Addr.String())
+	c := &crowd{Agent: a, url: "http://" + network + ".1:7380", host: host}
 	must(a.AwaitMembers(t.Context(), n+1, time.Minute))
 	return c
-}
-
-// respond acks the pings of the agent until the socket is closed.
-func (c *crowd) respond() {
-	opener, buffer := envelope.NewOpener(envelope.Config{}), make([]byte, 1<<16)
-	for {
-		n, from, err := c.socket.ReadFromUDPAddrPort(buffer)
-		if err != nil {
-			return
-		}
-		messages, _ := opener.OpenPacket(nil, buffer[:n])
-		for m, ok := messages.Next(); ok; m, ok = messages.Next() {
-			if swim.MessageType(m[0]) == swim.TypePing {
-				ping, _ := swim.DecodePing(m)
-				_, _ = c.socket.WriteToUDPAddrPort(swim.AppendAck(nil, &swim.Ack{Sequence: ping.Sequence}), from)
-			}
-		}
-	}
 }
 
 // pingVariable makes the test program run pingForever with its value. The pings need their own

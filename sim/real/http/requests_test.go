@@ -95,7 +95,8 @@ func (q largeRequest) send(ctx context.Context, conn net.Conn) {
 // long the slowest list took, and the peak memory in bytes.
 func (q largeRequest) measure(t testing.TB, d time.Duration) (slowest time.Duration, memory int) {
 	c := startCrowd(t, 1)
-	silent, err := net.Listen("tcp", c.socket.LocalAddr().String()) // it accepts nothing
+	_ = c.host.Streams.Close()
+	silent, err := net.Listen("tcp", c.host.Addr.String()) // it accepts nothing
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package interfaces
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
@@ -10,17 +9,12 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"regexp"
-	"slices"
 	"sync"
 	"time"
 
 	"serf/eventbus"
-	"serf/membership"
-	"serf/membership/coordinate"
-	"serf/sim/real/process"
+	"serf/sim/testutil/standin"
 	"serf/swim"
-	"serf/swim/msgpack"
 	"serf/transport/envelope"
 )
 
@@ -91,7 +85,7 @@ func (s *socket) ping(to netip.AddrPort) (hasGossip bool, err error) {
 // mocks are members that store nothing. They gossip like those of HashiCorp Serf, respond to each
 // query whatever its filters, and confirm each change of keys or values.
 type mocks struct {
-	members []swim.MemberState
+	count int
 
 	mu        sync.Mutex
 	responder *socket
@@ -105,61 +99,19 @@ func runMocks(settings string) {
 	var count int
 	must(fmt.Sscan(settings, &subnet, &count))
 	m := &mocks{responder: must(newSocket(subnet + ".1:0")), responded: make(map[uint32]bool)}
-	hosts := make([]net.Listener, min(count, hostsMax))
+	hosts := make([]standin.Host, min(count, hostsMax))
 	for i := range hosts {
-		hosts[i] = must(net.Listen("tcp", fmt.Sprintf("%s.%d:0", subnet, i+2)))
+		hosts[i] = must(standin.Listen(fmt.Sprintf("%s.%d", subnet, i+2)))
 	}
-	for i := range count {
-		m.members = append(m.members, swim.MemberState{Incarnation: 1, Info: &swim.Info{
-			Name: mockName(i), Addr: netip.MustParseAddrPort(hosts[i%len(hosts)].Addr().String()),
-			Meta: membership.AppendTags(nil, 5, mockTags(i)), Versions: swim.Versions{1, 5, 2, 2, 5, 5},
-		}})
-	}
+	members := standin.NewWith(must(base64.StdEncoding.DecodeString(primaryKey)), count, func(i int) (string, netip.AddrPort, map[string]string) {
+		return mockName(i), hosts[i%len(hosts)].Addr, mockTags(i)
+	})
+	m.count, members.OnQuery = count, m.respond
 	for _, host := range hosts {
-		go m.servePackets(must(newSocket(host.Addr().String())))
-		go func() {
-			for {
-				go m.serveStream(must(host.Accept()))
-			}
-		}()
+		host.Serve(members)
 	}
-	fmt.Println(hosts[0].Addr())
+	fmt.Println(hosts[0].Addr)
 	_, _ = io.Copy(io.Discard, os.Stdin)
-}
-
-// ackOf returns the ack for a message, or nil if that is not a ping.
-func ackOf(message []byte) []byte {
-	ping, err := swim.DecodePing(message)
-	if err != nil {
-		return nil
-	}
-	return swim.AppendAck(nil, &swim.Ack{Sequence: ping.Sequence, Payload: coordinate.AppendPayload(nil, new(coordinate.Initial()))})
-}
-
-func (m *mocks) servePackets(s *socket) {
-	for {
-		messages, from, _ := s.receive() // an invalid packet has no messages
-		for _, message := range messages {
-			if ack := ackOf(message); ack != nil {
-				s.send(from, ack)
-			} else if q, err := eventbus.DecodeQuery(slices.Clone(message[1:])); err == nil {
-				go m.respond(q)
-			} else if suspect, err := swim.DecodeSuspect(message); err == nil {
-				m.refute(s, from, suspect)
-			}
-		}
-	}
-}
-
-// refute keeps a member alive that has missed a probe on a busy machine.
-func (m *mocks) refute(s *socket, to netip.AddrPort, suspect swim.SuspectMessage) {
-	for _, member := range m.members {
-		if info := member.Info; info.Name == string(suspect.Node) {
-			s.send(to, swim.AppendAlive(nil, &swim.AliveMessage{
-				Incarnation: suspect.Incarnation + 1, Node: suspect.Node, Addr: info.Addr, Meta: info.Meta, Versions: info.Versions[:],
-			}))
-		}
-	}
 }
 
 // respond sends the replies of all members, unless q is a copy of an earlier query.
@@ -178,59 +130,17 @@ func (m *mocks) respond(q eventbus.QueryMessage) {
 		r := eventbus.ResponseMessage{LTime: q.LTime, ID: q.ID, From: []byte(from), Flags: flags, Payload: payload}
 		m.responder.send(q.Source(), eventbus.AppendResponse([]byte{byte(swim.TypeUser)}, &r))
 	}
-	for i, member := range m.members {
+	for i := range m.count {
 		if q.Flags&eventbus.FlagAck != 0 {
-			send(member.Info.Name, eventbus.FlagAck, nil)
+			send(mockName(i), eventbus.FlagAck, nil)
 		}
 		if string(q.Name) != eventbus.QueryPing {
-			send(member.Info.Name, 0, payload)
+			send(mockName(i), 0, payload)
 		}
 		if (i+1)%(burstPackets/2) == 0 {
 			_, _ = m.responder.ping(q.Source()) // the ack shows that the agent has read the burst
 		}
 	}
-}
-
-// serveStream replies to a ping, a push/pull or an exchange of values. It closes all other streams.
-func (m *mocks) serveStream(conn net.Conn) {
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(process.Timeout))
-	scanner, buffer := envelope.NewScanner(envelope.Default(), keyring, true), make([]byte, 64<<10)
-	for done := false; !done; {
-		n, err := conn.Read(buffer)
-		if err == nil {
-			done, err = scanner.Feed(buffer[:n])
-		}
-		if err != nil {
-			return
-		}
-	}
-	request, _ := scanner.Message()
-	reply := ackOf(request)
-	if s, err := swim.DecodeState(request); err == nil {
-		reply = swim.AppendState(nil, &swim.State{Join: s.Join, Members: m.members, User: m.userState()})
-	}
-	if bytes.Contains(request, []byte("_serf_values")) {
-		reply = swim.AppendAck(nil, &swim.Ack{Payload: fmt.Appendf(nil, `{%s"current":true,"saved":true}`, valuesSum.Find(request))})
-	}
-	if reply != nil {
-		_, _ = conn.Write(must(envelope.NewSealer(envelope.Default(), randomNonces{}).SealStream(nil, keyring, reply, false)))
-	}
-}
-
-// valuesSum finds the sum that a member with the same values would reply with.
-var valuesSum = regexp.MustCompile(`"sum":"[^"]*",`)
-
-// userState returns the state of a cluster without events, whose members have joined one by one.
-func (m *mocks) userState() []byte {
-	const typeUserState = 2
-	b := msgpack.AppendMap([]byte{typeUserState}, 2)
-	b = msgpack.AppendUint(msgpack.AppendRawString(b, "LTime"), uint64(len(m.members)+1))
-	b = msgpack.AppendMap(msgpack.AppendRawString(b, "StatusLTimes"), len(m.members))
-	for i, s := range m.members {
-		b = msgpack.AppendUint(msgpack.AppendRawString(b, s.Info.Name), uint64(i+1))
-	}
-	return b
 }
 
 func mockName(i int) string { return fmt.Sprintf("mock-%04d", i) }

@@ -5,8 +5,6 @@ package render
 import (
 	"fmt"
 	"io"
-	"net"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,11 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"serf/membership"
 	"serf/sim/real/process"
 	"serf/sim/testutil"
-	"serf/swim"
-	"serf/transport/envelope"
+	"serf/sim/testutil/standin"
 )
 
 // startCrowd starts an agent whose other members are one socket of the test.
@@ -27,49 +23,15 @@ func startCrowd(b *testing.B, members int) *process.Agent {
 	ip := process.LoopbackSubnet(b) + ".1"
 	a, err := process.NewAgent(process.Ours, "real", ip)
 	testutil.Require(b, err)
-	a.MustStart(b)
-	socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(ip+":0")))
-	testutil.Require(b, err)
-	b.Cleanup(func() { _ = socket.Close() })
-	go ackPings(socket)
-
-	var state swim.State
-	for i := range members - 1 {
-		tags := map[string]string{"role": "web", "zone": fmt.Sprint("zone-", i%3), "release": "v1.2.3", "port_http": fmt.Sprint(10000 + i)}
+	_, host := standin.Start(b, ip, members-1, func(i int) map[string]string {
 		if i == 0 {
-			tags = map[string]string{"down_http": "80", "drain_http": "disk"} // few fleets have all servers up
+			return map[string]string{"down_http": "80", "drain_http": "disk"} // few fleets have all servers up
 		}
-		state.Members = append(state.Members, swim.MemberState{Incarnation: 1, Status: swim.Alive, Info: &swim.Info{
-			Name: fmt.Sprintf("web-%04d.example.com", i), Addr: socket.LocalAddr().(*net.UDPAddr).AddrPort(),
-			Meta: membership.AppendTags(nil, 5, tags), Versions: swim.ParseVersions([]byte{1, 5, 2, 2, 5, 5}),
-		}})
-	}
-	conn, err := net.Dial("tcp", a.Bind)
-	testutil.Require(b, err)
-	defer conn.Close()
-	_, err = conn.Write(swim.AppendState(nil, &state))
-	testutil.Require(b, err)
-	_, _ = io.Copy(io.Discard, conn)
+		return map[string]string{"role": "web", "zone": fmt.Sprint("zone-", i%3), "release": "v1.2.3", "port_http": fmt.Sprint(10000 + i)}
+	})
+	a.MustStart(b, "-join="+host.Addr.String())
 	testutil.Require(b, a.AwaitMembers(b.Context(), members, time.Minute))
 	return a
-}
-
-// ackPings returns when the socket is closed.
-func ackPings(socket *net.UDPConn) {
-	opener, buffer := envelope.NewOpener(envelope.Config{}), make([]byte, 1<<16)
-	for {
-		n, from, err := socket.ReadFromUDPAddrPort(buffer)
-		if err != nil {
-			return
-		}
-		messages, _ := opener.OpenPacket(nil, buffer[:n])
-		for m, ok := messages.Next(); ok; m, ok = messages.Next() {
-			if swim.MessageType(m[0]) == swim.TypePing {
-				ping, _ := swim.DecodePing(m)
-				_, _ = socket.WriteToUDPAddrPort(swim.AppendAck(nil, &swim.Ack{Sequence: ping.Sequence}), from)
-			}
-		}
-	}
 }
 
 // cpuMs returns the processor time of a process. Process.CPUTime counts in steps of 10 ms.

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"sync"
 
@@ -19,6 +20,7 @@ import (
 	"serf/membership"
 	"serf/membership/coordinate"
 	"serf/swim"
+	"serf/swim/msgpack"
 	"serf/transport/envelope"
 )
 
@@ -41,6 +43,9 @@ func Addr(i int) netip.AddrPort {
 // Members are stand-ins. They ack probes, reply to push/pulls and messages, and respond to key
 // operations. They ignore all else. Their methods are safe for concurrent use.
 type Members struct {
+	// OnQuery, if set, replaces the responses to key operations.
+	OnQuery func(eventbus.QueryMessage)
+
 	state swim.State
 	ring  *envelope.Keyring
 
@@ -50,33 +55,60 @@ type Members struct {
 	answered uint64 // Lamport time after that of the last key operation
 }
 
-// New returns n stand-ins.
+// New returns n stand-ins with the default names, addresses and tags, and with Key.
 func New(n int) *Members {
-	ring, err := envelope.NewKeyring(nil, Key)
-	if err != nil {
-		panic(err) // Key is valid
-	}
+	return NewWith(Key, n, func(i int) (string, netip.AddrPort, map[string]string) { return Name(i), Addr(i), Tags() })
+}
+
+// NewWith returns n stand-ins as describe returns them. Without a key they do not encrypt.
+func NewWith(key []byte, n int, describe func(i int) (name string, addr netip.AddrPort, tags map[string]string)) *Members {
 	m := &Members{
-		ring: ring, opener: envelope.NewOpener(envelope.Config{}),
+		opener: envelope.NewOpener(envelope.Config{}),
 		sealer: envelope.NewSealer(envelope.Config{}, envelope.NewNonceCounter([envelope.NonceSeedBytes]byte{})),
 	}
-	meta := membership.AppendTags(nil, membership.ProtocolVersionMax, Tags())
-	for i := range n {
-		info := &swim.Info{Name: Name(i), Addr: Addr(i), Meta: meta, Versions: swim.Versions{1, 5, 2, 2, 5, 5}}
-		m.state.Members = append(m.state.Members, swim.MemberState{Info: info, Incarnation: 1, Status: swim.Alive})
+	if key != nil {
+		m.ring, _ = envelope.NewKeyring(nil, key) // the real member rejects a wrong key
 	}
+	const typeUserState = 2
+	user := msgpack.AppendMap([]byte{typeUserState}, 2)
+	user = msgpack.AppendUint(msgpack.AppendRawString(user, "LTime"), uint64(n+1))
+	user = msgpack.AppendMap(msgpack.AppendRawString(user, "StatusLTimes"), n)
+	for i := range n {
+		name, addr, tags := describe(i)
+		info := &swim.Info{Name: name, Addr: addr, Meta: membership.AppendTags(nil, 5, tags), Versions: swim.Versions{1, 5, 2, 2, 5, 5}}
+		m.state.Members = append(m.state.Members, swim.MemberState{Info: info, Incarnation: 1, Status: swim.Alive})
+		user = msgpack.AppendUint(msgpack.AppendRawString(user, name), uint64(i+1))
+	}
+	m.state.User = user
 	return m
+}
+
+// SetTags gives stand-in i new tags, and returns the packet that announces them.
+func (m *Members) SetTags(i int, tags map[string]string) []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s, info := &m.state.Members[i], *m.state.Members[i].Info
+	info.Meta = membership.AppendTags(nil, 5, tags)
+	s.Info, s.Incarnation = &info, s.Incarnation+1
+	return m.seal(alive(*s))
+}
+
+func alive(s swim.MemberState) []byte {
+	return swim.AppendAlive(nil, &swim.AliveMessage{
+		Incarnation: s.Incarnation, Node: []byte(s.Info.Name), Addr: s.Info.Addr, Meta: s.Info.Meta, Versions: s.Info.Versions[:],
+	})
+}
+
+func (m *Members) seal(message []byte) []byte {
+	sealed, _ := m.sealer.SealPacket(nil, m.ring, message, []uint16{uint16(len(message))}, false) // it is short
+	return sealed
 }
 
 // HandlePacket passes each reply to a packet for the given address to send.
 func (m *Members) HandlePacket(to netip.AddrPort, packet []byte, send func(from netip.AddrPort, packet []byte)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	reply := func(from netip.AddrPort, message []byte) {
-		if sealed, err := m.sealer.SealPacket(nil, m.ring, message, []uint16{uint16(len(message))}, false); err == nil {
-			send(from, sealed)
-		}
-	}
+	reply := func(from netip.AddrPort, message []byte) { send(from, m.seal(message)) }
 	messages, err := m.opener.OpenPacket(m.ring, packet)
 	if err != nil {
 		return
@@ -85,6 +117,12 @@ func (m *Members) HandlePacket(to netip.AddrPort, packet []byte, send func(from 
 		switch swim.MessageType(message[0]) {
 		case swim.TypePing:
 			reply(to, ack(message))
+		case swim.TypeSuspect: // a stand-in has missed a probe on a busy machine
+			suspect, _ := swim.DecodeSuspect(message)
+			if i := slices.IndexFunc(m.state.Members, func(s swim.MemberState) bool { return s.Info.Name == string(suspect.Node) }); i >= 0 {
+				m.state.Members[i].Incarnation = suspect.Incarnation + 1
+				reply(to, alive(m.state.Members[i]))
+			}
 		case swim.TypeUser:
 			m.respond(message[1:], reply)
 		}
@@ -104,6 +142,11 @@ func (m *Members) respond(message []byte, reply func(from netip.AddrPort, messag
 		return
 	}
 	q, err := eventbus.DecodeQuery(message)
+	if err == nil && m.OnQuery != nil {
+		q, _ = eventbus.DecodeQuery(slices.Clone(message))
+		go m.OnQuery(q)
+		return
+	}
 	if err != nil || !slices.Contains(keyQueries, string(q.Name)) || q.LTime < m.answered {
 		return
 	}
@@ -138,18 +181,23 @@ func (m *Members) HandleStream(conn net.Conn) {
 		return
 	}
 	var reply []byte
-	switch swim.MessageType(request[0]) {
-	case swim.TypePing:
+	m.mu.Lock()
+	switch kind := swim.MessageType(request[0]); {
+	case kind == swim.TypePing:
 		reply = ack(request)
-	case swim.TypePushPull:
+	case kind == swim.TypePushPull:
 		reply = swim.AppendState(nil, &m.state)
+	case bytes.Contains(request, []byte("_serf_values")):
+		reply = swim.AppendAck(nil, &swim.Ack{Payload: fmt.Appendf(nil, `{%s"current":true,"saved":true}`, valuesSum.Find(request))})
 	default:
 		reply = swim.AppendUserReply(nil)
 	}
-	m.mu.Lock()
 	sealed, err := m.sealer.SealStream(nil, m.ring, reply, false)
 	m.mu.Unlock()
 	if err == nil {
 		_, _ = conn.Write(sealed) // the real member reports a missing reply
 	}
 }
+
+// valuesSum finds the sum that a member with the same values would reply with.
+var valuesSum = regexp.MustCompile(`"sum":"[^"]*",`)
