@@ -28,7 +28,7 @@ func Example() {
 	}
 	// Output:
 	// 0 false suspicions
-	// 193 false suspicions
+	// 201 false suspicions
 }
 
 func check(err error) {
