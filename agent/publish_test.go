@@ -100,6 +100,7 @@ func (f *feed) count() int {
 func uncompressed(c *Config) { c.Envelope.Compression = false }
 
 func TestThousandUpdatesPerSecondArrive(t *testing.T) {
+	testutil.Slow(t)
 	const members, total = 20, 2000
 	for _, tt := range []struct {
 		send    string

@@ -458,6 +458,7 @@ func TestStateIsExchangedRightAfterAGap(t *testing.T) {
 }
 
 func TestSlowReceiverDoesNotSetTheRateOfPublish(t *testing.T) {
+	testutil.Slow(t)
 	for _, c := range []struct{ interval, delay time.Duration }{
 		{10 * time.Millisecond, 100 * time.Millisecond}, {time.Millisecond, 20 * time.Millisecond},
 	} {

@@ -142,6 +142,7 @@ func describe(events []Event) string {
 }
 
 func TestListsFollowAllShortSequencesOfTwoMembers(t *testing.T) {
+	testutil.Slow(t)
 	const length = 6
 	// before is the state at the start of the window. The lists were right then.
 	var explore func(before, now hosts, window []Change, steps int)

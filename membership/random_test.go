@@ -7,11 +7,14 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // Members with snapshots and different timing, under random faults. n0 never restarts, so that the
 // history survives.
 func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
+	testutil.Slow(t)
 	for seed := range uint64(25) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		n := 3 + rng.IntN(6)

@@ -158,6 +158,9 @@ func TestZshCompletes(t *testing.T) {
 // TestEveryFlagIsDocumented looks for each command and flag in each kind of script, in the manual
 // and in the help for programs.
 func TestEveryFlagIsDocumented(t *testing.T) {
+	if testutil.HasRaceDetector() {
+		testutil.Slow(t)
+	}
 	commands := visible((&program{}).commands())
 	pages, zsh, fish := manPages(commands, "2025-05-20"), zshCompletion(commands), fishCompletion(commands)
 	for _, c := range commands {

@@ -35,6 +35,7 @@ func TestErrorsShowNoSecretOfAnyArgument(t *testing.T) {
 }
 
 func TestAgentShowsNoSecretOfAnySetting(t *testing.T) {
+	testutil.Slow(t)
 	secretDir(t)
 	for _, flag := range []string{"tags-file", "snapshot", "release-file", "encrypt-cipher", "join"} {
 		for _, secret := range []string{gossipKey, "ab/" + secretMark + "MTA==", privateKey} {
@@ -51,6 +52,7 @@ func TestAgentShowsNoSecretOfAnySetting(t *testing.T) {
 }
 
 func TestAgentShowsNoTokenInPlaceOfAPath(t *testing.T) {
+	testutil.Slow(t)
 	secretDir(t)
 	for _, flag := range []string{"keyring-file", "allowed-signers-file", "config-file", "config-dir", "rpc-tls-key", "encrypt-file"} {
 		for _, token := range serviceTokens {

@@ -142,6 +142,7 @@ func wantNoSecretOfRunningAgent(t *testing.T, a *runningCommand) {
 }
 
 func TestAgentShowsNoSecretInTheWrongPlace(t *testing.T) {
+	testutil.Slow(t)
 	secretDir(t)
 	for _, tt := range agentSecrets {
 		t.Run(tt.key, func(t *testing.T) {
@@ -173,6 +174,7 @@ func TestAgentShowsNoSecretOfAConfigurationInPlaceOfItsPath(t *testing.T) {
 
 // A file with one kind of secret is named where another file is expected.
 func TestAgentShowsNoSecretOfTheWrongFile(t *testing.T) {
+	testutil.Slow(t)
 	secretDir(t)
 	contents := []string{
 		gossipKey, `["` + gossipKey + `"]`, privateKey, "operator ci " + weakToken, `{"encrypt_key": ` + gossipKey + `}`,
@@ -193,6 +195,7 @@ func TestAgentShowsNoSecretOfTheWrongFile(t *testing.T) {
 }
 
 func TestCommandsShowNoSecretInTheWrongPlace(t *testing.T) {
+	testutil.Slow(t)
 	secretDir(t)
 	a := startAgent(program{}, "n1", "-encrypt="+firstKey)
 	defer a.stop()

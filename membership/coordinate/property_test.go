@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
 )
 
 // anyCoordinate draws coordinates within the limits, at the limits and far beyond them.
@@ -185,6 +187,7 @@ func TestClusterToleratesForgedCoordinates(t *testing.T) {
 // This tests the choice of DistanceMax. With other seeds, three of 29 million updates reached it,
 // all between two or three nodes with random round-trip times.
 func TestValidSamplesStayFarFromLimits(t *testing.T) {
+	testutil.Slow(t)
 	rng := newRand(7)
 	worlds := []struct {
 		name string

@@ -6,12 +6,15 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // The test simulates 450 crashes. With these seeds, a member once missed both the suspect and the
 // dead message when each was gossiped only four times. It marked the crashed member failed 7 s
 // after the others.
 func TestFiveMembersReportCrashesTogether(t *testing.T) {
+	testutil.Slow(t)
 	for _, seed := range []uint64{29, 36, 40} {
 		p := Params{Nodes: 5, Seed: seed, For: 150 * time.Minute, Profile: "lan", Latency: time.Millisecond}
 		r, err := runCrash(context.Background(), p)

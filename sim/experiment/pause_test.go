@@ -3,6 +3,8 @@ package experiment
 import (
 	"strconv"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // tolerantFigure runs faults with a tolerated pause of 20 s, and returns one figure of the report.
@@ -42,6 +44,7 @@ func TestFewSurvivorsReportAfterTheToleratedPause(t *testing.T) {
 }
 
 func TestOutagesBelowTheToleratedPauseAreNotReported(t *testing.T) {
+	testutil.Slow(t)
 	for _, faults := range []string{
 		"partition for=17s; partition at=10s for=17s",
 		"partition for=19s; partition at=18s for=19s",

@@ -47,6 +47,7 @@ func repeatTrials(t *testing.T, trials []failedTrial) {
 }
 
 func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
+	testutil.Slow(t)
 	repeatTrials(t, []failedTrial{
 		{97143004, 5, "two faults sent events with the same name in the same millisecond"},
 		{5812, 10, "an event from the startup buffer counted as new"},

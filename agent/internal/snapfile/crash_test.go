@@ -178,6 +178,7 @@ func killWriter(t *testing.T, self, path string, after time.Duration) (acknowled
 // The power fails at a random change of the disk. Synced records must survive. Later ones may be
 // lost or incomplete.
 func TestSyncedRecordsSurvivePowerCut(t *testing.T) {
+	testutil.Slow(t)
 	seen := make(map[string]int)
 	for seed := range uint64(*snapshotCuts) {
 		rng := rand.New(rand.NewPCG(seed, 2))

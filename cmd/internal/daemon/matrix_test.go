@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/cmd/internal/daemon/check"
+	"serf/sim/testutil"
 )
 
 // This file takes each set-up of a website through each situation. A situation has one expected
@@ -95,6 +96,7 @@ func knownLimit(setup siteSetup, situation string) string {
 }
 
 func TestEachSetupInEachSituation(t *testing.T) {
+	testutil.Slow(t)
 	for row, situation := range matrixSituations {
 		for column, setup := range matrixSetups {
 			if situation.needsCode && (setup.isStatic || setup.agent == "tcp") {

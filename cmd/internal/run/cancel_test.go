@@ -9,6 +9,7 @@ import (
 	"serf/agent/shared/runlink"
 	"serf/cmd/internal/run/runtest"
 	"serf/cmd/internal/run/wire"
+	"serf/sim/testutil"
 )
 
 // interrupted runs c with a drain of 5 s. It closes Stop and ends the context after the given
@@ -50,6 +51,7 @@ func TestInterruptDuringDrainStartsNoScript(t *testing.T) {
 }
 
 func TestSilentMembersDoNotHoldUpCancels(t *testing.T) {
+	testutil.Slow(t)
 	const reachable, silent = 8, 100
 	for _, cutAfter := range []time.Duration{time.Second, 1999 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"serf/cmd/internal/run/runhost"
 	"serf/cmd/internal/run/runtest"
 	"serf/cmd/internal/run/wire"
+	"serf/sim/testutil"
 )
 
 var seedsFlag = flag.Int("seeds", 50, "number of histories in TestRandomDeploys")
@@ -61,6 +62,9 @@ func phaseOf(q wire.Request) string {
 }
 
 func TestRandomDeploys(t *testing.T) {
+	if !testutil.HasRaceDetector() { // the detector finds most in this test
+		testutil.Slow(t)
+	}
 	statuses, interrupted := make(map[int]int), make(map[string]int)
 	for seed := range *seedsFlag {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

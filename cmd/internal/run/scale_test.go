@@ -12,6 +12,7 @@ import (
 	"serf/cmd/internal/run/runtest"
 	"serf/cmd/internal/run/wire"
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
@@ -19,6 +20,7 @@ import (
 var membersFlag = flag.Int("members", 70, "size of the cluster in TestManyMembersDelayNoProbe")
 
 func TestManyMembersDelayNoProbe(t *testing.T) {
+	testutil.Slow(t)
 	n := *membersFlag
 	synctest.Test(t, func(t *testing.T) {
 		const scriptTime = 6 * time.Second

@@ -254,6 +254,7 @@ func TestFirstInstallationRespectsStatoverride(t *testing.T) {
 // Tools that build images install packages with --force-script-chrootless: the scripts run outside
 // and get the path.
 func TestPackageInstallsIntoAnImage(t *testing.T) {
+	alsoWithOtherCoreutils()
 	t.Parallel()
 	root := t.TempDir()
 	for _, dir := range []string{"etc", "var/lib/dpkg/info", "var/lib/dpkg/updates", "var/log"} {

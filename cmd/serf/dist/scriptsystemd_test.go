@@ -96,6 +96,7 @@ func TestOnlyASlowVersionGetsAdviceToWaitLonger(t *testing.T) {
 }
 
 func TestScriptWarnsOfAUnitThatNothingStarts(t *testing.T) {
+	alsoWithOtherCoreutils()
 	h := newShopHost(t, "")
 	testutil.Want(t, "output for an enabled unit", h.run(installs("v1")), "")
 	h.wants(h.run("systemctl disable shop; "+installs("v2")), "shop may not start after a reboot; run: systemctl enable shop")

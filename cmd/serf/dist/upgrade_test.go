@@ -25,6 +25,7 @@ func (h *host) upgrade() string {
 // Debian's unit runs the agent as root. All its files may belong to root, and handlers may need
 // root.
 func TestUpgradeFromDebianKeepsTheNodeInTheCluster(t *testing.T) {
+	alsoWithOtherCoreutils()
 	t.Parallel()
 	h := newHost(t)
 	h.run(`mkdir /opt/state
@@ -205,6 +206,7 @@ func TestUpgradeWithoutSystemdKeepsDebiansAgent(t *testing.T) {
 
 // Everything that Debian's package installed goes, too.
 func TestPurgeLeavesNoFiles(t *testing.T) {
+	alsoWithOtherCoreutils()
 	t.Parallel()
 	h := newHost(t)
 	h.run("systemctl enable --now serf")

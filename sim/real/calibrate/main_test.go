@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 var (
@@ -38,6 +39,7 @@ type cluster struct {
 }
 
 func TestCompareSimulationWithAgents(t *testing.T) {
+	testutil.Measurement(t)
 	p := plan{*agentCount, *eventCount, *crashCount, 20 * time.Second}
 	if testing.Short() {
 		p = plan{agents: 5, events: 2, crashes: 1, idle: 2 * time.Second}

@@ -16,6 +16,7 @@ import (
 	"serf/sim"
 	"serf/sim/experiment"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const (
@@ -73,6 +74,7 @@ var phases = []phase{
 // The kernel counts what the agents send. The simulated members then repeat each action at the time
 // at which the agents did it, so that a busy host does not distort the comparison.
 func TestCompareTrafficWithAgents(t *testing.T) {
+	testutil.Measurement(t)
 	agents, actions := min(*agentCount, trafficAgentsMax), 100
 	if testing.Short() {
 		agents, actions = 5, 20

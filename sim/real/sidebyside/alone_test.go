@@ -19,6 +19,7 @@ import (
 
 // TestAlone measures the agents of this project without a comparison.
 func TestAlone(t *testing.T) {
+	testutil.Measurement(t)
 	few := plan{agents: agentsMin, settle: time.Minute, idle: 2 * time.Minute}
 	many := plan{agents: *aloneCount, events: 11, crashes: 3, settle: 30 * time.Second, idle: *idleTime}
 	fast := newPlan(*agentCount, *idleTime)

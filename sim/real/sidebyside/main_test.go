@@ -98,6 +98,7 @@ type row struct {
 }
 
 func TestSideBySide(t *testing.T) {
+	testutil.Measurement(t)
 	testutil.Require(t, checkFlags(*agentCount, *idleTime))
 	requireTheirs(t)
 	p := newPlan(*agentCount, *idleTime)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // shortDuration leaves time for one restart, and exceeds deliveryTimeout.
@@ -23,6 +24,7 @@ var duration = flag.Duration("for", 30*time.Minute, "duration of the load withou
 func TestMain(m *testing.M) { process.Suite{}.Main(m.Run) }
 
 func TestAgentsUnderLoad(t *testing.T) {
+	testutil.Measurement(t)
 	length, drain := *duration, deliveryTimeout
 	if testing.Short() {
 		length, drain = shortDuration, 0

@@ -11,6 +11,7 @@ import (
 )
 
 func TestDryRunDoesNotWaitForAHungScript(t *testing.T) {
+	testutil.Slow(t)
 	script := filepath.Join(testutil.ShortTempDir(t), "install")
 	testutil.Require(t, os.WriteFile(script, []byte("#!/bin/sh\n"), 0o755))
 	testutil.HangFile(t, script)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 var seeds = flag.Uint64("seeds", 200, "number of random sites")
@@ -116,6 +118,7 @@ func (s *site) brokenPromise(m *machine, listed bool) string {
 }
 
 func TestRandomSitesKeepThePromises(t *testing.T) {
+	testutil.Slow(t)
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { tryRandomSite(t, rand.New(rand.NewPCG(seed, 0))) })
 	}

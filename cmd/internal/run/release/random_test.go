@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 var (
@@ -19,6 +21,7 @@ var (
 // TestRandomHistoriesKeepThePromises plays releases and faults at random. When the faults have
 // ended, the servers must catch up, and a good release must succeed.
 func TestRandomHistoriesKeepThePromises(t *testing.T) {
+	testutil.Slow(t)
 	seen, broken := map[string]int{}, map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*histories; seed++ {
 		s := newSite(seed, 2+int(seed%4))

@@ -67,6 +67,7 @@ func TestExpectedDetectionTime(t *testing.T) {
 }
 
 func TestSerfStudyMatchesItsModels(t *testing.T) {
+	testutil.Slow(t)
 	r := runStudy(t, serfStudy, Setup{Seed: 1, Nodes: []int{30}, Runs: 60})
 	checkExpected(t, r, "member-failed", 0.1)
 	checkExpected(t, r, "quantile", 0.15)
