@@ -20,6 +20,9 @@ type (
 	// View is a snapshot of the cluster: see [Agent.View]. It must not be modified. See
 	// [membership.View] for its fields.
 	View = membership.View
+	// Absence describes a member of a [View] that has been absent since the start. See
+	// [membership.Absence] for its fields.
+	Absence = membership.Absence
 	// LocalState is the state of this member in a [View]: [StateAlive], [StateLeaving], [StateLeft]
 	// or [StateShutdown].
 	LocalState = membership.LocalState

@@ -35,37 +35,54 @@ type View struct {
 	Members []*Member
 	// Remembered holds the members that have been absent since the start, sorted by name. A peer
 	// or the snapshot has named them. They are failed or left, and not in Members. They cause no
-	// events until they return. Tags is nil if they are unknown. It is empty before the first join.
+	// events until they return, and their Versions are zero. It is empty before the first join.
 	Remembered []*Member
+	// Private holds the failed members that only the snapshot names, sorted by name. The peers may
+	// have removed them, or may only have forgotten them. They are not in Known, but are still
+	// contacted, and block a change of the keys. Before the first join, these are all members that
+	// the snapshot has as alive or failed.
+	Private []*Member
+	// Absences describes each member of Remembered and Private, by name.
+	Absences map[string]Absence
 	// State is the state of the local member.
 	State LocalState
 
-	known []*Member // nil without remembered members
+	known []*Member // result of Known, if View has merged it
 }
+
+// Absence describes a remembered or private member. Since is when it departed, or when it was first
+// missed if no member has seen that. TagsUnknown reports that it is from a snapshot without tags.
+type Absence = roster.Absence
 
 // Known returns Members and Remembered, sorted by name. Use it to find out whether a job has reached
 // all hosts: a restart of the local member does not change the answer. It must not be modified.
 func (v *View) Known() []*Member {
-	if v.known == nil {
+	switch {
+	case len(v.Remembered) == 0:
 		return v.Members
+	case v.known != nil:
+		return v.known
 	}
-	return v.known
+	return mergeByName(v.Members, v.Remembered)
 }
 
 // View returns the current members. It returns the same pointer as before if nothing has changed.
 func (c *Cluster) View() *View {
-	if generation := c.table.Generation() + c.env.Transitions(); c.view == nil || c.view.Generation != generation {
-		c.view = &View{
-			Generation: generation,
-			Local:      c.table.Member(c.env.Name()),
-			Members:    c.table.List(),
-			Remembered: c.table.Remembered(),
-			State:      c.env.State(),
-		}
-		if v := c.view; len(v.Remembered) > 0 {
-			v.known = mergeByName(v.Members, v.Remembered)
-		}
+	generation := c.table.Generation() + c.env.Transitions()
+	if c.view != nil && c.view.Generation == generation {
+		return c.view
 	}
+	absent := c.table.Absent()
+	c.view = &View{
+		Generation: generation,
+		Local:      c.table.Member(c.env.Name()),
+		Members:    c.table.List(),
+		Remembered: absent.Remembered,
+		Private:    absent.Private,
+		Absences:   absent.Absences,
+		State:      c.env.State(),
+	}
+	c.view.known = c.view.Known()
 	return c.view
 }
 
@@ -73,11 +90,15 @@ func (c *Cluster) View() *View {
 func mergeByName(many, few []*Member) []*Member {
 	merged := make([]*Member, 0, len(many)+len(few))
 	for _, m := range few {
-		i, _ := slices.BinarySearchFunc(many, m.Name, func(m *Member, name string) int { return strings.Compare(m.Name, name) })
-		merged, many = append(append(merged, many[:i]...), m), many[i:]
+		i, _ := slices.BinarySearchFunc(many, m, compareNames)
+		merged = append(merged, many[:i]...)
+		merged = append(merged, m)
+		many = many[i:]
 	}
 	return append(merged, many...)
 }
+
+func compareNames(a, b *Member) int { return strings.Compare(a.Name, b.Name) }
 
 // DetectorView returns an immutable snapshot of the failure detector's member table.
 func (c *Cluster) DetectorView() *swim.View { return c.node.View() }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -172,6 +171,8 @@ type Selection struct {
 	Status, Name string
 	// Strict rejects a doubtful list, like [Client.MembersStrict].
 	Strict bool
+	// Private adds the failed members that only the agent's snapshot names: see [agent.View].
+	Private bool
 }
 
 // Known is like MembersFiltered, but includes the failed and left members that the agent remembers
@@ -181,16 +182,16 @@ func (c *Client) Known(ctx context.Context, s Selection) ([]Member, error) {
 	if s.Strict {
 		command = "members-strict"
 	}
-	body := encode(filterRequest{Name: s.Name, Status: s.Status, Tags: emptyIfNil(s.Tags), Remembered: true})
+	body := encode(filterRequest{
+		Name: s.Name, Status: s.Status, Tags: emptyIfNil(s.Tags), Remembered: true, Private: s.Private,
+	})
 	return c.members(ctx, request{command: command, body: body})
 }
 
 func (c *Client) members(ctx context.Context, q request) ([]Member, error) {
 	reply, err := fetch[membersReply](ctx, c, q)
 	dropEmptyTags(reply.Members)
-	for i := range reply.Members {
-		_, reply.Members[i].TagsUnknown = slices.BinarySearch(reply.TagsUnknown, reply.Members[i].Name)
-	}
+	addAbsences(reply.Members, reply.Remembered)
 	return reply.Members, err
 }
 

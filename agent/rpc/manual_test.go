@@ -23,7 +23,7 @@ func TestManualHasEachCommandFieldAndError(t *testing.T) {
 		replyHeader{}, handshakeRequest{}, authRequest{}, filterRequest{}, membersReply{}, Member{}, joinRequest{}, joinReply{},
 		forceLeaveRequest{}, eventRequest{}, tagsRequest{}, Event{}, stopRequest{}, monitorRequest{}, logRecord{}, queryRequest{},
 		answerRecord{}, respondRequest{}, keyRequest{}, KeyResult{}, coordinateReply{}, failureRecord{}, RecentEvent{},
-		relayRequest{}, relayReply{}, coordinateRequest{}, rttsReply{}, removedReply{},
+		relayRequest{}, relayReply{}, coordinateRequest{}, rttsReply{}, removedReply{}, absenceRecord{},
 	} {
 		for field := range reflect.TypeOf(message).Fields() {
 			wants = append(wants, "`"+field.Name+"`")

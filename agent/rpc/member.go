@@ -3,6 +3,7 @@ package rpc
 import (
 	"net"
 	"sort"
+	"time"
 
 	"serf/eventbus"
 	"serf/swim/msgpack"
@@ -23,13 +24,36 @@ type Member struct {
 	ProtocolMin, ProtocolMax, ProtocolCur uint8
 	// DelegateMin, DelegateMax and DelegateCur are versions of Serf's protocol.
 	DelegateMin, DelegateMax, DelegateCur uint8
-	// TagsUnknown reports a remembered member from the snapshot of an older program.
+
+	// Only [Client.Known] sets the remaining fields.
+
+	// AbsentSince is zero unless the member has been absent since the agent started. It is then
+	// when the member departed, or was first missed, by the clock of the agent's host.
+	AbsentSince time.Time `codec:"-"`
+	// TagsUnknown reports that such a member is from a snapshot without tags.
 	TagsUnknown bool `codec:"-"`
+	// Private reports that only the agent's snapshot names the member: see [Selection].
+	Private bool `codec:"-"`
 }
 
 func dropEmptyTags(members []Member) {
 	for i := range members {
 		members[i].Tags = nilIfEmpty(members[i].Tags)
+	}
+}
+
+// addAbsences copies each record to its member. Both lists have the same order.
+func addAbsences(members []Member, records []absenceRecord) {
+	for i := range members {
+		if len(records) == 0 {
+			return
+		}
+		if m, r := &members[i], records[0]; m.Name == r.Name {
+			m.AbsentSince = time.Unix(r.Since, 0)
+			m.TagsUnknown = r.TagsUnknown
+			m.Private = r.Private
+			records = records[1:]
+		}
 	}
 }
 

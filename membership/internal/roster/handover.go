@@ -76,6 +76,7 @@ func (t *Table) setWatch(now int64, w watch) {
 	m := &t.memory
 	if !m.isCurrent && len(m.byName) > 0 {
 		t.statuses = nil
+		m.absent = nil
 		t.generation++
 	}
 	m.watch, m.isCurrent, m.asked = w, true, 0
@@ -150,7 +151,7 @@ func (t *Table) WithHandover(now int64, s *swim.State, request []byte) []byte {
 		if len(b)-len(s.User) > handoverBytesMax {
 			break
 		}
-		if tags = tags[:0]; x.member.Tags != nil || x.member.Versions != (eventbus.Versions{}) {
+		if tags = tags[:0]; x.hasTags {
 			tags = wire.AppendTags(tags, wire.ProtocolWithTags, x.member.Tags)
 		}
 		addr, _ := x.member.Addr.MarshalBinary() // it never fails
@@ -177,13 +178,13 @@ func (t *Table) departed(now int64, members []swim.MemberState) []*remembered {
 	}
 	for _, m := range members {
 		if m.Status == swim.Suspect && t.IsPresent(m.Info.Name) {
-			add(&remembered{member: t.Member(m.Info.Name), since: now, isPresumed: true})
+			add(&remembered{member: t.Member(m.Info.Name), since: now, isPresumed: true, hasTags: true})
 		}
 	}
 	if t.failed+t.left > 0 {
 		for r := range t.each {
 			if t.removable(r) {
-				add(&remembered{member: r.member, since: t.departures[r.id].since, ltime: t.ltime(r)})
+				add(&remembered{member: r.member, since: t.departures[r.id].since, ltime: t.ltime(r), hasTags: true})
 			}
 		}
 	}
@@ -252,13 +253,10 @@ func (t *Table) takeList(now int64, peer *handover) {
 	for f := &peer.list; len(f.R.Rest()) > 0 && len(t.memory.byName) < t.cfg.MembersMax; {
 		m := &eventbus.Member{Name: f.Text(), Status: eventbus.StatusFailed}
 		f.Fail(m.Addr.UnmarshalBinary(f.Bytes()))
-		if tags := f.Bytes(); len(tags) > 0 {
-			if m.Tags, _ = t.tags.decode(tags); m.Tags == nil {
-				m.Tags = map[string]string{}
-			}
-		}
+		tags := f.Bytes()
+		m.Tags, _ = t.tags.decode(tags)
 		hasLeft := f.Bool()
-		x := &remembered{member: m, isPresumed: f.Bool(), since: readAge(f, now, now), ltime: f.Uint64()}
+		x := &remembered{member: m, hasTags: len(tags) > 0, isPresumed: f.Bool(), since: readAge(f, now, now), ltime: f.Uint64()}
 		if f.Fault() != nil {
 			t.env.Stats.StateMalformed++
 			return
@@ -272,8 +270,9 @@ func (t *Table) takeList(now int64, peer *handover) {
 		}
 		if x.seen = x.since; t.memory.byName[m.Name] != nil {
 			old := t.memory.byName[m.Name]
-			if x.isOwn = old.isOwn; m.Tags == nil {
+			if x.isOwn = old.isOwn; !x.hasTags {
 				m.Tags = old.member.Tags
+				x.hasTags = old.hasTags
 			}
 		}
 		if t.remember(x); !x.isPresumed { // while hosts boot, most of those return

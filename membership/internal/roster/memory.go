@@ -31,7 +31,7 @@ type memory struct {
 	byName    map[string]*remembered
 	byAddr    map[netip.AddrPort][]string // may have names that were removed since
 	sorted    []*remembered               // nil after an addition; may have removed ones
-	listed    []*eventbus.Member          // result of Remembered; nil after a change
+	absent    *Absent                     // result of Table.Absent; nil after a change
 	records   []snapshot.Record           // not taken yet
 	version   uint64
 	failedSum uint64 // of those that are not private, as in tableSums
@@ -44,10 +44,11 @@ type memory struct {
 }
 
 type remembered struct {
-	member *eventbus.Member // without versions, and without tags if they are unknown
-	since  int64            // when it departed; negative before the start
-	seen   int64            // when it was last known to be a member, or longAgo
-	ltime  uint64           // of the last intent
+	member  *eventbus.Member // without versions
+	hasTags bool             // its tags are known
+	since   int64            // when it departed; negative before the start
+	seen    int64            // when it was last known to be a member, or longAgo
+	ltime   uint64           // of the last intent
 	// isPresumed reports that nobody has seen it fail: it was alive in a snapshot, and is absent.
 	isPresumed bool
 	// isPrivate reports that the cluster does not list it, but may only have forgotten it. It is
@@ -72,7 +73,11 @@ func (t *Table) recall(r *snapshot.Recovered) {
 				continue
 			}
 			x, about := like, r.About[target.Name]
-			x.member = &eventbus.Member{Name: target.Name, Addr: env.Unmap(target.Addr), Tags: about.Tags, Status: status}
+			x.member = &eventbus.Member{Name: target.Name, Addr: env.Unmap(target.Addr), Status: status}
+			x.hasTags = about.Tags != nil
+			if len(about.Tags) > 0 {
+				x.member.Tags = about.Tags
+			}
 			if about.Since > 0 && about.Since <= start { // otherwise it is unknown, or a clock is wrong
 				x.since = (about.Since - start) * int64(time.Second)
 				x.seen, x.isRecorded = x.since, true
@@ -119,7 +124,8 @@ func (t *Table) countMemory(x *remembered, sign int) {
 	if x.member.Status == eventbus.StatusFailed && !x.isPrivate {
 		t.memory.failedSum += uint64(sign) * broadcast.Mix(broadcast.Hash(x.member.Name))
 	}
-	t.memory.listed, t.statuses = nil, nil
+	t.memory.absent = nil
+	t.statuses = nil
 	t.memory.version++
 	t.generation++
 }
@@ -205,7 +211,11 @@ func (t *Table) reapMemory(now int64) {
 
 func (t *Table) recordMemory(x *remembered) {
 	x.isRecorded = true
-	t.memory.records = append(t.memory.records, snapshot.Departure(x.member, x.member.Tags, t.env.Time(x.since))...)
+	tags := x.member.Tags
+	if x.hasTags && tags == nil {
+		tags = map[string]string{}
+	}
+	t.memory.records = append(t.memory.records, snapshot.Departure(x.member, tags, t.env.Time(x.since))...)
 }
 
 // rememberedList returns all remembered members sorted by name. It is valid until the next call.
@@ -218,38 +228,6 @@ func (t *Table) rememberedList() []*remembered {
 	}
 	return m.sorted
 }
-
-// Remembered returns the remembered members that are not private, sorted by name. There are none
-// until a peer has been heard. The slice is immutable.
-func (t *Table) Remembered() []*eventbus.Member {
-	if m := &t.memory; m.listed == nil && m.isCurrent {
-		for _, x := range t.rememberedList() {
-			if !x.isPrivate {
-				m.listed = append(m.listed, x.member)
-			}
-		}
-	}
-	return t.memory.listed
-}
-
-// AllRemembered is like Remembered, but includes the private ones.
-func (t *Table) AllRemembered() (members []*eventbus.Member) {
-	for _, x := range t.rememberedList() {
-		if t.memory.isCurrent && x.member.Name != "" {
-			members = append(members, x.member)
-		}
-	}
-	return members
-}
-
-// IsLost reports whether the named member is remembered as failed.
-func (t *Table) IsLost(name string) bool {
-	x := t.memory.byName[name]
-	return x != nil && x.member.Status == eventbus.StatusFailed
-}
-
-// MemoryVersion increases with every change of the remembered members.
-func (t *Table) MemoryVersion() uint64 { return t.memory.version }
 
 // TakeRecords returns the records for the snapshot that no member event implies.
 func (t *Table) TakeRecords() []snapshot.Record {

@@ -31,7 +31,7 @@ func restarted(members int, failedAgo time.Duration) *parttest.Parts {
 
 func remembered(p *parttest.Parts) string {
 	var words []string
-	for _, m := range p.Table.Remembered() {
+	for _, m := range p.Table.Absent().Remembered {
 		words = append(words, fmt.Sprint(m.Name, " ", m.Status))
 	}
 	return strings.Join(words, ", ")
