@@ -67,7 +67,10 @@ func TestMemberEncodingMatchesLibrary(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantBack := Member{m.Name, net.IP(m.Addr.Addr().AsSlice()), m.Addr.Port(), m.Tags, m.Status.String(), v[0], v[1], v[2], v[3], v[4], v[5], false}
+		wantBack := Member{
+			Name: m.Name, Addr: net.IP(m.Addr.Addr().AsSlice()), Port: m.Addr.Port(), Tags: m.Tags, Status: m.Status.String(),
+			ProtocolMin: v[0], ProtocolMax: v[1], ProtocolCur: v[2], DelegateMin: v[3], DelegateMax: v[4], DelegateCur: v[5],
+		}
 		if !reflect.DeepEqual(back.Members, []Member{wantBack}) {
 			t.Fatalf("got %+v, want %+v", back, wantBack)
 		}
@@ -108,7 +111,7 @@ func messages() map[string]sample {
 		"auth":           requestSample(authRequest{long}, "\x81\xa7AuthKey\xd9\x28"+long),
 		"join":           requestSample(joinRequest{[]string{"a", "b"}, true}, "\x82\xa8Existing\x92\xa1a\xa1b\xa6Replay\xc3"),
 		"force-leave":    requestSample(forceLeaveRequest{"n", true}, "\x82\xa4Node\xa1n\xa5Prune\xc3"),
-		"filter":         requestSample(filterRequest{tags, "s", "n", false}, "\x83\xa4Name\xa1n\xa6Status\xa1s\xa4Tags"+tagBytes),
+		"filter":         requestSample(filterRequest{Tags: tags, Status: "s", Name: "n"}, "\x83\xa4Name\xa1n\xa6Status\xa1s\xa4Tags"+tagBytes),
 		"event":          requestSample(eventRequest{"n", p, true}, "\x83\xa8Coalesce\xc3\xa4Name\xa1n\xa7Payload\xc4\x01p"),
 		"tags":           requestSample(tagsRequest{tags, []string{"x"}}, "\x82\xaaDeleteTags\x91\xa1x\xa4Tags"+tagBytes),
 		"stream":         requestSample(streamRequest{"*"}, "\x81\xa4Type\xa1*"),
