@@ -26,7 +26,9 @@ func TestManualHasEachCommandFieldAndError(t *testing.T) {
 		relayRequest{}, relayReply{}, coordinateRequest{}, rttsReply{}, removedReply{}, absenceRecord{},
 	} {
 		for field := range reflect.TypeOf(message).Fields() {
-			wants = append(wants, "`"+field.Name+"`")
+			if field.Tag.Get("codec") != "-" { // only the Go client has the others
+				wants = append(wants, "`"+field.Name+"`")
+			}
 		}
 	}
 	source, err := os.ReadFile("errors.go")
