@@ -79,6 +79,7 @@
 //	receive the messages of the rows above   Config.OnMessage     NotifyMsg
 //	learn that updates were missed           Config.OnMissed
 //	share 8 MiB of state with all members    Config.State         LocalState, MergeRemoteState
+//	read and change what "serf values" shows Values, SetValues
 //	ask members, and get 63 KiB from each    Query, Respond
 //	send 480 bytes to scripts and programs   UserEvent
 //	get round-trip times                     Config.OnProbe       PingDelegate

@@ -1,16 +1,17 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"math/rand/v2"
 	"net/http"
 	"strings"
 	"time"
+	"unicode"
 
 	"serf/agent/rpc"
 	"serf/agent/shared/file"
+	"serf/agent/shared/values"
 	"serf/membership/valuetable"
 )
 
@@ -18,45 +19,78 @@ func errNoValues() error {
 	return fail(http.StatusNotFound, "unknown_path", "this agent does not support values")
 }
 
-func (s *Server) values(w http.ResponseWriter, r *http.Request) error {
-	return s.sendValues(w, r, func(all map[string]rpc.Value) any { return map[string]any{"values": all} })
+// valuesRead is a request for one value, or for all.
+type valuesRead struct {
+	name            string // empty: all
+	strict, history bool
+	wait            time.Duration
 }
 
-// value sends an empty text for a name that is not set, so that a client can wait for it.
-func (s *Server) value(w http.ResponseWriter, r *http.Request) error {
-	name := r.PathValue("name")
-	if err := valuetable.Check(name, ""); err != nil {
-		return badRequest("%v", err)
+func parseValuesRead(r *http.Request) (q valuesRead, err error) {
+	q.name = r.PathValue("name")
+	if err := valuetable.Check(q.name, ""); err != nil && q.name != "" {
+		return q, badRequest("%v", err)
 	}
-	return s.sendValues(w, r, func(all map[string]rpc.Value) any { return all[name] })
+	if q.strict, err = isTrue(r, "strict"); err != nil {
+		return q, err
+	}
+	if q.history, err = isTrue(r, "history"); err != nil {
+		return q, err
+	}
+	q.wait, err = parseWait(r.URL.Query().Get("wait"))
+	return q, err
 }
 
-// sendValues sends what pick selects. With the parameter wait, it waits until that differs from the
-// versions in If-None-Match.
-func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, pick func(map[string]rpc.Value) any) error {
+// readValues returns the body of the response to q, and a channel that is closed when it may have
+// changed. A name that is not set has an empty text, so that a client can wait for it.
+func (s *Server) readValues(r *http.Request, q valuesRead) (any, <-chan struct{}, error) {
+	if q.strict {
+		if _, err := s.cfg.Values.Changes(r.Context(), rpc.ValueQuery{Strict: true}); err != nil {
+			return nil, nil, err
+		}
+	}
+	all, changed, err := s.cfg.Values.Read(r.Context())
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case !q.history && q.name == "":
+		return map[string]any{"values": all}, changed, nil
+	case !q.history:
+		return all[q.name], changed, nil
+	}
+	changes, err := s.cfg.Values.Changes(r.Context(), rpc.ValueQuery{})
+	if q.name == "" {
+		return map[string]any{"changes": changes}, changed, err
+	}
+	return changes[q.name], changed, err
+}
+
+// values sends one value or all. With the parameter wait, it waits until the response differs from
+// the versions in If-None-Match.
+func (s *Server) values(w http.ResponseWriter, r *http.Request) error {
 	if s.cfg.Values == nil {
 		return errNoValues()
 	}
-	wait, err := parseWait(r.URL.Query().Get("wait"))
+	q, err := parseValuesRead(r)
 	if err != nil {
 		return err
 	}
 	known := clientVersions(r)
 	var timeout <-chan time.Time // nil: respond now
-	if wait > 0 && len(known) > 0 {
+	if q.wait > 0 && len(known) > 0 {
 		release, err := s.waits.acquire()
 		if err != nil {
 			return err
 		}
 		defer release()
-		timeout = time.After(wait - rand.N(wait/16)) // clients must not ask again together
+		timeout = time.After(q.wait - rand.N(q.wait/16)) // clients must not ask again together
 	}
 	for {
-		all, changed, err := s.cfg.Values.Read(r.Context())
+		result, changed, err := s.readValues(r, q)
 		if err != nil {
 			return notReady(err)
 		}
-		body := encode(pick(all))
+		body := encode(result)
 		version := etag(body)
 		w.Header().Set("ETag", version)
 		if !known.include(version) {
@@ -83,29 +117,77 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return badRequest("the body is not text: %v", err)
 	}
-	text := valuetable.Trim(strings.TrimSpace(string(body)))
+	text := strings.TrimFunc(string(body), func(c rune) bool {
+		return unicode.IsSpace(c) || valuetable.IsInvisible(c)
+	})
 	if text == "" { // probably an unset variable
 		return badRequest("the body is empty; use DELETE to remove a value")
 	}
-	if isValueObject(body) {
-		return badRequest(`the body is the value itself, not a JSON object with the field "value"`)
+	if isValueObject(text) {
+		return badRequest(`the body must be the value itself, not a JSON object with the field "value"`)
 	}
-	return s.writeValue(w, r, text)
+	return s.writeValues(w, r, map[string]string{r.PathValue("name"): text})
 }
 
-// isValueObject reports whether body has the form that GET returns. Other JSON is a valid value.
-func isValueObject(body []byte) bool {
-	var v rpc.Value
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	return d.Decode(&v) == nil && v.Value != ""
+// isValueObject reports whether text has the form that GET returns. Other JSON is a valid value.
+func isValueObject(text string) bool {
+	var fields map[string]any
+	if json.Unmarshal([]byte(text), &fields) != nil {
+		return false
+	}
+	delete(fields, "by")
+	_, hasValue := fields["value"]
+	return hasValue && len(fields) == 1
 }
 
 func (s *Server) deleteValue(w http.ResponseWriter, r *http.Request) error {
-	return s.writeValue(w, r, "")
+	return s.writeValues(w, r, map[string]string{r.PathValue("name"): ""})
 }
 
-func (s *Server) writeValue(w http.ResponseWriter, r *http.Request, text string) error {
+// patchValues sets values, and deletes those that are null, as one change.
+func (s *Server) patchValues(w http.ResponseWriter, r *http.Request) error {
+	texts, err := values.DecodePatch(admittedOf(r).body)
+	if err != nil {
+		return badRequest("%v", err)
+	}
+	return s.writeValues(w, r, texts)
+}
+
+// importValues sets the values of a backup.
+func (s *Server) importValues(w http.ResponseWriter, r *http.Request) error {
+	texts, err := values.DecodeBackup(admittedOf(r).body)
+	if err != nil {
+		return badRequest("%v", err)
+	}
+	return s.writeValues(w, r, texts)
+}
+
+func (s *Server) writeValues(w http.ResponseWriter, r *http.Request, texts map[string]string) error {
+	switch err := valuetable.CheckChange(texts); {
+	case errors.Is(err, valuetable.ErrTooLong):
+		return fail(http.StatusRequestEntityTooLarge, "too_large", "%v", err)
+	case err != nil:
+		return badRequest("%v", err)
+	}
+	return s.changeValues(w, r, func(user string) (rpc.ValueResult, error) {
+		return s.cfg.Values.Write(r.Context(), texts, user)
+	})
+}
+
+// undoValues undoes the latest change of each name in the path. Commas separate the names.
+func (s *Server) undoValues(w http.ResponseWriter, r *http.Request) error {
+	names := strings.Split(r.PathValue("name"), ",")
+	if err := valuetable.CheckNames(names); err != nil {
+		return badRequest("%v", err)
+	}
+	return s.changeValues(w, r, func(user string) (rpc.ValueResult, error) {
+		return s.cfg.Values.Undo(r.Context(), names, user)
+	})
+}
+
+// changeValues makes a valid change, and sends its result.
+func (s *Server) changeValues(w http.ResponseWriter, r *http.Request,
+	change func(user string) (rpc.ValueResult, error)) error {
 	if s.cfg.Values == nil {
 		return errNoValues()
 	}
@@ -113,26 +195,33 @@ func (s *Server) writeValue(w http.ResponseWriter, r *http.Request, text string)
 	if r.Header.Get("If-Match") != "" || r.Header.Get("If-None-Match") != "" {
 		return badRequest("conditional updates of values are not supported; omit If-Match and If-None-Match")
 	}
-	name := r.PathValue("name")
-	switch err := valuetable.Check(name, text); {
-	case errors.Is(err, valuetable.ErrTooLong):
-		return fail(http.StatusRequestEntityTooLarge, "too_large", "%v", err)
-	case err != nil:
-		return badRequest("%v", err)
-	}
-	result, err := s.cfg.Values.Write(r.Context(), map[string]string{name: text}, admittedOf(r).grant.Name)
+	result, err := change(admittedOf(r).grant.Name)
 	switch {
 	case errors.Is(err, valuetable.ErrFull):
 		return fail(http.StatusConflict, "too_many_values", "%v", err)
+	case errors.Is(err, valuetable.ErrNoPrevious):
+		return fail(http.StatusConflict, "no_previous_value", "%v", err)
 	case err != nil:
 		return notReady(err)
 	}
-	s.log(r, "value %s changed", name)
+	s.log(r, "values changed")
 	if !result.Confirmed {
-		// Not 202: "curl -f" and most libraries would report success.
-		p := fail(http.StatusBadGateway, "unconfirmed", "the change is in effect, but could still be lost (members that have saved it: %d)", result.Saved)
-		p.Hint = "agents need snapshot_path to save values; run serf doctor"
-		return p
+		return unconfirmed(result)
 	}
 	return writeJSON(w, result)
+}
+
+// unconfirmed is the response to a change that could still be lost.
+func unconfirmed(result rpc.ValueResult) *problem {
+	status := http.StatusBadGateway // not 202: "curl -f" and most libraries would report success
+	hint := "agents need snapshot_path to save values; run serf doctor"
+	if result.Restored != nil {
+		// Libraries retry after 502, and a second undo would undo the first.
+		status = http.StatusConflict
+		hint += ", and then set the restored values again instead of repeating the undo"
+	}
+	p := fail(status, "unconfirmed",
+		"the change is in effect, but could still be lost (members that have saved it: %d)", result.Saved)
+	p.Hint = hint
+	return p
 }

@@ -89,6 +89,7 @@ var commands = map[string]command{
 	"set-value":        {op: control.ChangeValues, kind: kindValues, handler: withBody((*conn).runSetValue), empty: ValueResult{}, isConfigured: hasValues},
 	"read-values":      {op: control.ReadEvents, kind: kindValueReads, handler: withBody((*conn).runReadValues), empty: noChanges, isConfigured: hasValues},
 	"set-values":       {op: control.ChangeValues, kind: kindValues, handler: withBody((*conn).runSetValues), empty: ValueResult{}, isConfigured: hasValues},
+	"undo-values":      {op: control.ChangeValues, kind: kindValues, handler: withBody((*conn).runUndoValues), empty: ValueResult{}, isConfigured: hasValues},
 	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinateOrRTTs), empty: coordinateReply{}},
 }
 

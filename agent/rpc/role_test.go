@@ -81,7 +81,7 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 		auth.Event: {"event", "query", "relay-run", "respond"},
 		auth.Operator: {
 			"doctor", "expect-key", "force-leave", "install-key", "join", "leave", "list-keys", "monitor", "remove-key",
-			"set-value", "set-values", "switch-key", "tags", "use-key",
+			"set-value", "set-values", "switch-key", "tags", "undo-values", "use-key",
 		},
 	}
 	got := make(map[auth.Role][]string)

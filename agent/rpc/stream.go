@@ -37,8 +37,8 @@ func (c *conn) runStream(seq uint64, q streamRequest) error {
 	return nil
 }
 
-// parseStreamFilter parses the filter of an event handler, or "sent". That selects the records of
-// queries and runs for other members, which no other filter matches.
+// parseStreamFilter parses the filter of an event handler, or one of two that select records
+// which no other filter matches: "sent" for queries and runs for other members, and "value".
 func parseStreamFilter(text string) (eventbus.Filter, error) {
 	if text == "sent" {
 		return eventbus.FilterTypes(eventbus.QuerySent, eventbus.RunSent), nil
@@ -131,6 +131,8 @@ func (s *stream) appendEvent(p *chunkWriter, e *eventbus.Event) {
 		appendMemberEvent(p, e, lost)
 	case e.Type == eventbus.Query:
 		p.buf = appendQueryEvent(p.buf, e, s.conn.openQueries.add(e), lost)
+	case e.Type == eventbus.ValueChanged:
+		p.buf = appendValueEvent(p.buf, e, lost)
 	default:
 		p.buf = appendUserEvent(p.buf, e, lost)
 	}

@@ -1,19 +1,28 @@
 package rpc
 
 import (
-	"cmp"
 	"context"
-	"strconv"
+	"errors"
 
 	"serf/agent/internal/control"
+	"serf/agent/shared/values"
+	"serf/eventbus"
 	"serf/membership/valuetable"
 )
 
 // Value is the text of a shared value in its field Value, and the member that has set it in By.
 type Value = valuetable.Value
 
-// ValueResult is the outcome of [Client.SetValue]. For its fields, see
-// [serf/membership/valuetable.Result].
+// ValueChange is the latest change of a shared value. For its fields, see
+// [serf/eventbus.ValueChange].
+type ValueChange = valuetable.Change
+
+// ValueQuery has the options of [Client.ReadValues]: Strict, to ask other members first, and Known,
+// to wait for a change. For details, see [serf/membership/valuetable.Query].
+type ValueQuery = valuetable.Query
+
+// ValueResult is the outcome of [Client.SetValues]. Unless its field Confirmed is true, the change
+// could still be lost. For the other fields, see [serf/membership/valuetable.Result].
 type ValueResult = valuetable.Result
 
 // Values has the values that all members share. Its methods are called concurrently.
@@ -21,42 +30,31 @@ type Values interface {
 	// Read returns the values by name, and a channel that is closed when they may have changed. The
 	// map is not modified afterwards.
 	Read(ctx context.Context) (_ map[string]Value, changed <-chan struct{}, _ error)
-	// History returns the latest change of each name, after a Read.
-	History() map[string]ValueChange
-	// Refresh compares the values with those of other members, and fails if that is not possible.
-	Refresh(ctx context.Context) error
-	// Write sets values as one change, and deletes those whose text is empty. After an error, nothing
-	// has changed.
+	// Changes returns the latest change of each name.
+	Changes(ctx context.Context, q ValueQuery) (map[string]ValueChange, error)
+	// Write sets values as one change, and deletes those whose text is empty. After an error,
+	// nothing has changed.
 	Write(ctx context.Context, texts map[string]string, user string) (ValueResult, error)
-}
-
-// ValueChange is the latest change of a name. For its fields, see
-// [serf/membership/valuetable.Change].
-type ValueChange = valuetable.Change
-
-// ValueQuery has the options of [Client.ReadValues].
-type ValueQuery struct {
-	// Strict makes the agent ask other members first. The read fails if it is cut off.
-	Strict bool
-	// Known has the texts that the caller knows, with "" for a name that is not set. Unless it is
-	// empty, the read waits until one of these names has another text.
-	Known map[string]string
+	// Undo is a Write of the texts that the names had before their latest change.
+	Undo(ctx context.Context, names []string, user string) (ValueResult, error)
 }
 
 func hasValues(cfg *ServerConfig) bool { return cfg.Values != nil }
 
 type (
 	valuesRequest struct {
-		Name    string
+		Name string
+		// History asks for Changes instead of Values. The last release ignores it.
 		History bool `codec:",omitempty"`
 	}
 	valuesReply struct {
 		Values  map[string]Value
 		Changes map[string]ValueChange `codec:",omitempty"`
 	}
-	setValueRequest  struct{ Name, Value string }
-	setValuesRequest struct{ Values map[string]string }
-	changesReply     struct{ Changes map[string]ValueChange }
+	changesReply      struct{ Changes map[string]ValueChange }
+	setValueRequest   struct{ Name, Value string }
+	setValuesRequest  struct{ Values map[string]string }
+	undoValuesRequest struct{ Names []string }
 )
 
 var (
@@ -65,13 +63,15 @@ var (
 )
 
 func (c *conn) runValues(seq uint64, q valuesRequest) error {
+	store := c.server.cfg.Values
+	if q.History {
+		changes, err := store.Changes(c.ctx, ValueQuery{})
+		return c.replyBody(seq, errorText(err), valuesReply{noValues.Values, changes})
+	}
 	if err := valuetable.Check(q.Name, ""); err != nil && q.Name != "" {
 		return c.replyBody(seq, err.Error(), noValues)
 	}
-	all, _, err := c.server.cfg.Values.Read(c.ctx)
-	if q.History && err == nil {
-		return c.replyBody(seq, "", valuesReply{all, c.server.cfg.Values.History()})
-	}
+	all, _, err := store.Read(c.ctx)
 	v, isSet := all[q.Name]
 	switch {
 	case isSet:
@@ -80,6 +80,31 @@ func (c *conn) runValues(seq uint64, q valuesRequest) error {
 		all = noValues.Values
 	}
 	return c.replyBody(seq, errorText(err), valuesReply{Values: all})
+}
+
+func (c *conn) runReadValues(seq uint64, q ValueQuery) error {
+	ctx, stop := c.grant.While(c.ctx, control.ReadEvents)
+	defer stop()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if len(q.Known) > 0 {
+		// The value may never change, and nothing else shows that the client is gone.
+		go func() {
+			select {
+			case <-c.inputEnded:
+				cancel(errHangUp)
+			case <-ctx.Done():
+			}
+		}()
+	}
+	changes, err := c.server.cfg.Values.Changes(ctx, q)
+	switch {
+	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil:
+		return c.replyBody(seq, err.Error(), noChanges)
+	}
+	return c.replyBody(seq, "", changesReply{changes})
 }
 
 func (c *conn) runSetValue(seq uint64, q setValueRequest) error {
@@ -91,84 +116,87 @@ func (c *conn) runSetValues(seq uint64, q setValuesRequest) error {
 	return c.replyBody(seq, errorText(err), r)
 }
 
-// user returns the name of the client's token, or its local account.
+func (c *conn) runUndoValues(seq uint64, q undoValuesRequest) error {
+	r, err := c.server.cfg.Values.Undo(c.ctx, q.Names, c.user())
+	return c.replyBody(seq, errorText(err), r)
+}
+
+// appendValueEvent appends the record of a change, with the number of events dropped before it.
+func appendValueEvent(dst []byte, e *eventbus.Event, lost uint64) []byte {
+	return appendMessage(dst, struct {
+		Event, Name string
+		Payload     []byte
+		Changes     map[string]ValueChange
+		Dropped     uint64 `codec:",omitempty"`
+	}{e.Type.String(), e.Name, e.Payload, e.Changes, lost})
+}
+
+// user returns the name of the client's token, or else its local account. It is empty if neither
+// is known.
 func (c *conn) user() string {
-	if p := clientProcess(c.net); c.grant.Name == "" && p.known {
-		return "uid " + strconv.Itoa(p.uid)
+	if c.grant.Name != "" {
+		return c.grant.Name
 	}
-	return c.grant.Name
-}
-
-func (c *conn) runReadValues(seq uint64, q ValueQuery) error {
-	ctx, stop := c.grant.While(c.ctx, control.ReadEvents)
-	defer stop()
-	for store := c.server.cfg.Values; ; {
-		var err error
-		if q.Strict {
-			err = store.Refresh(ctx)
-		}
-		all, changed, unknown := store.Read(ctx)
-		if err = cmp.Or(err, unknown); err != nil {
-			return c.replyBody(seq, err.Error(), noChanges)
-		}
-		differs := len(q.Known) == 0
-		for name, text := range q.Known {
-			differs = differs || all[name].Value != text
-		}
-		if differs {
-			return c.replyBody(seq, "", changesReply{store.History()})
-		}
-		select {
-		case <-changed:
-		case <-c.inputEnded: // nothing else shows that the client is gone
-			return errHangUp
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+	if p := clientProcess(c.net); p.known {
+		return values.LocalUser(p.uid)
 	}
-}
-
-// ReadValues returns the latest change of each name, including recent deletions.
-func (c *Client) ReadValues(ctx context.Context, q ValueQuery) (map[string]ValueChange, error) {
-	reply, err := fetch[changesReply](ctx, c, request{command: "read-values", body: encode(q), long: true})
-	return reply.Changes, err
-}
-
-// ValueChanges is ReadValues without options. Agents of the last release report only Value and By.
-func (c *Client) ValueChanges(ctx context.Context) (map[string]ValueChange, error) {
-	reply, err := fetch[valuesReply](ctx, c, request{command: "values", body: encode(valuesRequest{History: true}), long: true})
-	if reply.Changes == nil {
-		reply.Changes = map[string]ValueChange{}
-		for name, v := range reply.Values {
-			reply.Changes[name] = ValueChange{Value: v.Value, By: v.By}
-		}
-	}
-	return reply.Changes, err
-}
-
-// SetValues is SetValue for several names, as one change.
-func (c *Client) SetValues(ctx context.Context, values map[string]string) (ValueResult, error) {
-	if len(values) == 1 { // only for agents of the last release
-		for name, value := range values {
-			return c.SetValue(ctx, name, value)
-		}
-	}
-	return fetch[ValueResult](ctx, c, request{command: "set-values", body: encode(setValuesRequest{values}), long: true})
+	return ""
 }
 
 // Values returns the values of the cluster by name. Unless name is empty, it returns only that
 // value, if it is set. Agents without values reject it as an unsupported command and close the
 // connection.
 func (c *Client) Values(ctx context.Context, name string) (map[string]Value, error) {
-	reply, err := fetch[valuesReply](ctx, c, request{command: "values", body: encode(valuesRequest{Name: name}), long: true})
+	reply, err := fetchLong[valuesReply](ctx, c, "values", valuesRequest{Name: name})
 	if err == nil && reply.Values == nil {
 		reply.Values = map[string]Value{}
 	}
 	return reply.Values, err
 }
 
+// ReadValues returns the latest change of each name. A recently deleted name has an empty Value. q
+// can make the read strict, or wait until one of some names has changed. The client's next read
+// with such a q waits for this one, even after ctx has ended, so use one client for each waiter.
+func (c *Client) ReadValues(ctx context.Context, q ValueQuery) (map[string]ValueChange, error) {
+	if q.Strict || len(q.Known) > 0 {
+		reply, err := fetchLong[changesReply](ctx, c, "read-values", q)
+		return reply.Changes, err
+	}
+	// The last release knows this command, too, but replies without the history.
+	reply, err := fetchLong[valuesReply](ctx, c, "values", valuesRequest{History: true})
+	if err != nil || reply.Changes != nil {
+		return reply.Changes, err
+	}
+	changes := make(map[string]ValueChange)
+	for name, v := range reply.Values {
+		changes[name] = ValueChange{Value: v.Value, By: v.By}
+	}
+	return changes, nil
+}
+
 // SetValue sets a value on all members. An empty value deletes the name. After a *RemoteError,
 // nothing has changed. After any other error, the change may be in effect.
 func (c *Client) SetValue(ctx context.Context, name, value string) (ValueResult, error) {
-	return fetch[ValueResult](ctx, c, request{command: "set-value", body: encode(setValueRequest{name, value}), long: true})
+	return fetchLong[ValueResult](ctx, c, "set-value", setValueRequest{name, value})
+}
+
+// SetValues is [Client.SetValue] for several names, as one change.
+func (c *Client) SetValues(ctx context.Context, texts map[string]string) (ValueResult, error) {
+	if len(texts) == 1 { // the last release knows only that command
+		for name, text := range texts {
+			return c.SetValue(ctx, name, text)
+		}
+	}
+	return fetchLong[ValueResult](ctx, c, "set-values", setValuesRequest{texts})
+}
+
+// UndoValues is [Client.SetValues] with the texts that the names had before their latest change. The
+// result lists them in Restored. An undo is a change too, so a second call undoes the first.
+func (c *Client) UndoValues(ctx context.Context, names ...string) (ValueResult, error) {
+	return fetchLong[ValueResult](ctx, c, "undo-values", undoValuesRequest{names})
+}
+
+// fetchLong returns the reply to a request that may wait for other members.
+func fetchLong[R any](ctx context.Context, c *Client, command string, q any) (R, error) {
+	return fetch[R](ctx, c, request{command: command, body: encode(q), long: true})
 }

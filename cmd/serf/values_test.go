@@ -17,9 +17,14 @@ func (fakeValues) Read(context.Context) (map[string]rpc.Value, <-chan struct{}, 
 	return map[string]rpc.Value{"x": {Value: "a\u202eb", By: "n\x1b[2J"}}, nil, nil
 }
 
-func (fakeValues) History() map[string]rpc.ValueChange { return nil }
+func (fakeValues) Changes(context.Context, rpc.ValueQuery) (map[string]rpc.ValueChange, error) {
+	change := rpc.ValueChange{Value: "a\u202eb", Previous: "\u202e", By: "n\x1b[2J", User: "\x1b", Time: 1}
+	return map[string]rpc.ValueChange{"x": change}, nil
+}
 
-func (fakeValues) Refresh(context.Context) error { return nil }
+func (f fakeValues) Undo(ctx context.Context, _ []string, _ string) (rpc.ValueResult, error) {
+	return f(ctx)
+}
 
 func (f fakeValues) Write(ctx context.Context, _ map[string]string, _ string) (rpc.ValueResult, error) {
 	return f(ctx)

@@ -39,8 +39,8 @@ type Message struct {
 	IsSaved   bool `json:"saved,omitempty"`   // in the reply to Changes or a Table
 }
 
-// Describe returns a message without entries. sum is that of t.
-func (t Table) Describe(sum uint64) Message {
+// describe returns a message without entries. sum is that of t.
+func (t Table) describe(sum uint64) Message {
 	m := Message{Origin: t.Origin, Born: t.Born, Floor: t.Floor, Latest: t.Latest()}
 	if sum != 0 {
 		m.Sum = binary.BigEndian.AppendUint64(nil, sum)
@@ -48,8 +48,8 @@ func (t Table) Describe(sum uint64) Message {
 	return m
 }
 
-// Since returns the entries with a later stamp.
-func (t Table) Since(stamp int64) map[string]Entry {
+// since returns the entries with a later stamp.
+func (t Table) since(stamp int64) map[string]Entry {
 	entries := map[string]Entry{}
 	for name, e := range t.Entries { //order-free: fills a map
 		if e.Stamp > stamp {
@@ -67,20 +67,20 @@ func (m *Message) TableSum() uint64 {
 	return binary.BigEndian.Uint64(m.Sum)
 }
 
-// Expand returns the whole table of the sender, if m and t together determine it.
+// expand returns the whole table of the sender, if m and t together determine it.
 //
-// Changes are thus only a compression. Members always merge whole tables, so none can have a change
-// without the earlier ones, or a part of one.
-func (m *Message) Expand(t Table) (_ Table, ok bool) {
+// Changes are thus only a compression. Members always merge whole tables, so no member can have a
+// part of a change, or a change without the earlier ones.
+func (m *Message) expand(t Table) (_ Table, ok bool) {
 	if m.Table != nil {
 		return *m.Table, true
 	}
 	whole := Table{Origin: m.Origin, Born: m.Born, Floor: m.Floor, Entries: map[string]Entry{}}
-	if m.Latest >= t.Latest() {
+	if m.Latest >= t.Latest() { // otherwise t has entries that the sender cannot have
 		maps.Copy(whole.Entries, t.Entries)
 	}
 	maps.Copy(whole.Entries, m.Changes)
-	maps.DeleteFunc(whole.Entries, func(_ string, e Entry) bool { return e.Text == "" && e.Stamp <= m.Floor })
+	whole.dropDeletionsBelowFloor()
 	return whole, whole.Sum() == m.TableSum()
 }
 
@@ -102,8 +102,10 @@ func DecodeMessage(b []byte) (m Message, err error) {
 	if err := json.Unmarshal(b, &m); err != nil {
 		return m, err
 	}
-	if err := (Table{m.Origin, m.Born, m.Floor, m.Changes}).Check(); err != nil || m.Table == nil {
-		return m, err
+	if m.Table != nil {
+		if err := m.Table.Check(); err != nil {
+			return m, err
+		}
 	}
-	return m, m.Table.Check()
+	return m, Table{Origin: m.Origin, Born: m.Born, Floor: m.Floor, Entries: m.Changes}.Check()
 }

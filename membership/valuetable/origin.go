@@ -27,7 +27,10 @@ func NewOrigin(keys [][]byte) (o Origin) {
 // isApart reports whether the origins share no key. An empty one, as that of a new host or of the
 // last release, is apart from none.
 func (o Origin) isApart(other Origin) bool {
-	isShared := func(hash uint32) bool { _, found := slices.BinarySearch(other, hash); return found }
+	isShared := func(hash uint32) bool {
+		_, found := slices.BinarySearch(other, hash)
+		return found
+	}
 	return len(o) > 0 && len(other) > 0 && !slices.ContainsFunc(o, isShared)
 }
 

@@ -9,6 +9,9 @@ import (
 // concurrentMillis is how far apart the stamps of two concurrent writes usually are at most.
 const concurrentMillis = 5000
 
+// NoEntries makes Replica.Request only describe the table.
+const NoEntries = -1
+
 // Replica is the table of one member, with what that member knows about it. It is immutable, and
 // the zero value is empty.
 type Replica struct {
@@ -19,31 +22,38 @@ type Replica struct {
 	IsCurrent bool
 	// Keys is the origin for the keys that are installed now.
 	Keys Origin
-	// Unfetched is a member with another table, while no peer has the same one and fetches fail.
-	Unfetched string
 	// Replaced is the latest table that has yielded to that of the cluster, or nil.
 	Replaced *Table
+
+	// Unfetched is empty unless fetches keep failing, so that the table may be outdated. It is then
+	// the member of the latest attempt.
+	Unfetched string
+	// FetchesFailed counts the fetches that did not get a reply.
+	FetchesFailed uint64
 }
 
 // With returns r with another table.
 func (r Replica) With(t Table) Replica {
 	if !t.Equal(r.Table) {
-		r.Table, r.Sum = t, t.Sum()
+		r.Table = t
+		r.Sum = t.Sum()
 	}
 	return r
 }
 
 // Settled returns r with the installed keys in its origin. A table from a file with other keys gets
-// them only when it has been compared with the cluster.
+// them only when it has been compared with the cluster, because it could no longer yield afterwards.
 func (r Replica) Settled() Replica {
-	if r.Sum != 0 && (r.IsCurrent || !r.Table.Origin.isApart(r.Keys)) {
-		return r.withKeys(r.Table)
+	mayYield := !r.IsCurrent && r.Table.Origin.isApart(r.Keys)
+	if r.Sum == 0 || mayYield {
+		return r
 	}
-	return r
+	return r.withKeys(r.Table)
 }
 
 // Switched returns r after a lock-out has replaced all keys. The origin loses the earlier ones, so
-// that the table of a host that has missed the lock-out yields: the excluded host may have changed it.
+// that the table of a host that has missed the lock-out yields: the excluded host may have changed
+// it.
 func (r Replica) Switched(keys Origin) Replica {
 	t := r.Table
 	if r.Sum != 0 && !t.Origin.isApart(r.Keys) {
@@ -53,6 +63,7 @@ func (r Replica) Switched(keys Origin) Replica {
 	return r.With(t)
 }
 
+// withKeys returns r with the table t, whose origin gains the installed keys.
 func (r Replica) withKeys(t Table) Replica {
 	t.Origin = t.Origin.union(r.Keys)
 	return r.With(t)
@@ -68,87 +79,112 @@ func (r Replica) Write(texts map[string]string, by, user string, now time.Time) 
 }
 
 // Request returns the first request of an exchange. It has the entries after the stamp, unless that
-// is negative.
+// is NoEntries.
 func (r Replica) Request(to string, after int64) Message {
-	m := r.Table.Describe(r.Sum)
-	m.To, m.IsCurrent = []byte(to), r.IsCurrent
-	if after >= 0 {
-		m.Changes = r.Table.Since(after)
+	m := r.Table.describe(r.Sum)
+	m.To = []byte(to)
+	m.IsCurrent = r.IsCurrent
+	if after != NoEntries {
+		m.Changes = r.Table.since(after)
 	}
 	return m
 }
 
-// merge returns r with the table of m, if that can be known. If m lacks a name in asked, so does its
-// sender.
+// merge returns r with the table of m, if that can be known. If m lacks a name in asked, so does
+// its sender.
 func (r Replica) merge(m *Message, asked map[string]Entry) Replica {
-	switch {
-	case m.Origin.yieldsTo(r.Table.Origin, r.Keys):
+	if m.Origin.yieldsTo(r.Table.Origin, r.Keys) {
 		return r
-	case r.Table.Origin.yieldsTo(m.Origin, r.Keys):
-		if m.Table != nil { // the exchange goes on until one message has it
-			r.Replaced, r.IsCurrent = new(r.Table), m.IsCurrent
-			r = r.With(*m.Table)
-		}
-		return r.Settled()
+	}
+	if r.Table.Origin.yieldsTo(m.Origin, r.Keys) {
+		return r.yield(m)
 	}
 	isKnown := m.TableSum() == r.Sum
 	if !isKnown {
-		t := r.Table
-		if len(asked) > 0 {
-			t.Entries = maps.Clone(t.Entries)
-			maps.DeleteFunc(t.Entries, func(name string, _ Entry) bool { return asked[name].Stamp != 0 })
-		}
-		if t, isKnown = m.Expand(t); isKnown {
-			r = r.With(Merge(r.Table, t))
+		var theirs Table
+		theirs, isKnown = m.expand(r.Table.without(asked))
+		if isKnown {
+			r = r.With(Merge(r.Table, theirs))
 		}
 	}
 	// A new host that has not fetched the table yet cannot vouch for one from a file.
-	r.IsCurrent = r.IsCurrent || (isKnown && m.IsCurrent)
+	if isKnown && m.IsCurrent {
+		r.IsCurrent = true
+	}
 	return r.Settled()
+}
+
+// yield returns r with the table of m instead of its own, which comes from another cluster.
+func (r Replica) yield(m *Message) Replica {
+	if m.Table == nil {
+		return r // the exchange goes on until a message has the whole table
+	}
+	r.Replaced = new(r.Table)
+	r.IsCurrent = m.IsCurrent
+	return r.With(*m.Table).Settled()
+}
+
+// without returns t without the names in entries.
+func (t Table) without(entries map[string]Entry) Table {
+	if len(entries) == 0 {
+		return t
+	}
+	t.Entries = maps.Clone(t.Entries)
+	for name := range entries { //order-free: empties a map
+		delete(t.Entries, name)
+	}
+	return t
 }
 
 // OnRequest merges a request, and returns the reply.
 func (r Replica) OnRequest(q *Message) (Replica, Message) {
 	r = r.merge(q, nil)
-	reply := r.Request("", -1)
+	reply := r.Request("", NoEntries)
 	switch {
 	case r.Sum == q.TableSum():
+		// The peer lacks nothing.
 	case q.Table != nil, q.Latest == 0:
+		// Differences have not helped, or the peer is new, or it runs the last release.
 		reply.Table = new(r.Table)
 	case q.After != 0:
-		reply.Changes = r.Table.Since(q.After)
+		reply.Changes = r.Table.since(q.After)
 		for name := range q.Changes { //order-free: fills a map
 			if e, isListed := r.Table.Entries[name]; isListed {
 				reply.Changes[name] = e
 			}
 		}
 	default:
-		reply.Changes = r.Table.Since(q.Latest)
+		reply.Changes = r.Table.since(q.Latest)
 	}
 	return r, reply
 }
 
 // OnReply merges the reply to q. It returns the next request, or nil if each member has all that
-// the other had. Each has more than the last: a description, the later entries, the recent entries
-// of both members (again if that has brought some), and the whole table.
+// the other had. Each request has more entries than the one before it.
 func (r Replica) OnReply(q, reply *Message) (_ Replica, next *Message) {
 	var asked map[string]Entry
 	if q.After != 0 {
 		asked = q.Changes
 	}
 	r = r.merge(reply, asked)
-	switch {
-	case r.Sum == reply.TableSum(), q.Table != nil:
+	if r.Sum == reply.TableSum() || q.Table != nil {
 		return r, nil
-	case q.Changes == nil && r.Table.Latest() > reply.Latest && reply.Table == nil:
-		return r, new(r.Request(string(q.To), reply.Latest))
-	case reply.Table == nil && (q.After == 0 || r.Sum != q.TableSum()):
-		after := cmp.Or(q.After, max(1, min(r.Table.Latest(), reply.Latest)-concurrentMillis))
-		next = new(r.Request(string(q.To), after))
-		next.After = after
-		return r, next
 	}
-	whole := r.Request(string(q.To), -1)
-	whole.Table = new(r.Table)
-	return r, &whole
+	to, latest := string(q.To), r.Table.Latest()
+	differencesMayHelp := reply.Table == nil
+	hasLearned := r.Sum != q.TableSum()
+	switch {
+	case differencesMayHelp && q.Changes == nil && latest > reply.Latest:
+		// The peer is probably just behind.
+		next = new(r.Request(to, reply.Latest))
+	case differencesMayHelp && (q.After == 0 || hasLearned):
+		// Both have probably written at about the same time, so they exchange their recent entries.
+		after := cmp.Or(q.After, max(1, min(latest, reply.Latest)-concurrentMillis))
+		next = new(r.Request(to, after))
+		next.After = after
+	default:
+		next = new(r.Request(to, NoEntries))
+		next.Table = new(r.Table)
+	}
+	return r, next
 }

@@ -23,7 +23,7 @@ func exchange(t *testing.T, a, b Replica) (Replica, Replica) {
 		}
 		return &m
 	}
-	for q, n := new(a.Request("b", -1)), 1; q != nil; n++ {
+	for q, n := new(a.Request("b", NoEntries)), 1; q != nil; n++ {
 		if n > 5 {
 			t.Fatal("a sixth request")
 		}

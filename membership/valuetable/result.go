@@ -3,6 +3,8 @@ package valuetable
 import (
 	"maps"
 	"slices"
+
+	"serf/eventbus"
 )
 
 // Value is the text of a name, with the member that has set it.
@@ -22,23 +24,45 @@ func (t Table) Values() map[string]Value {
 	return values
 }
 
-// Change is the latest change of a name. Its Value is empty after a deletion.
-type Change struct {
-	Value    string `json:"value" codec:"Value"`
-	Previous string `json:"previous" codec:"Previous"`
-	By       string `json:"by" codec:"By"`
-	User     string `json:"user" codec:"User"`
-	// Time is in seconds since 1970. It is 0 if User and Previous are not known.
-	Time int64 `json:"time" codec:"Time"`
-	// Stamp is the same for the names of one change.
-	Stamp int64 `json:"-" codec:"Stamp"`
+// Change is the latest change of a name.
+type Change = eventbus.ValueChange
+
+// Query has the options of a read.
+type Query struct {
+	// Strict makes the agent compare its values with those of other members first. The read then
+	// fails if the agent is cut off.
+	Strict bool
+	// Known has the texts that the caller knows, with "" for a name that is not set. Unless it is
+	// empty, the read waits until one of these names has another text.
+	Known map[string]string
+}
+
+// IsAnsweredBy reports whether a read with q returns t, instead of waiting for a later table.
+func (q Query) IsAnsweredBy(t Table) bool { return len(q.Known) == 0 || !t.has(q.Known) }
+
+func (e Entry) change() Change {
+	return Change{
+		Value: e.Text, Previous: e.Was, By: e.By, User: e.User, Time: e.Time, Stamp: e.Stamp,
+	}
 }
 
 // History returns the latest change of each name.
 func (t Table) History() map[string]Change {
 	changes := make(map[string]Change)
 	for name, e := range t.Entries { //order-free: fills a map
-		changes[name] = Change{e.Text, e.Was, e.By, e.User, e.Time, e.Stamp}
+		changes[name] = e.change()
+	}
+	return changes
+}
+
+// Difference returns the changes that have turned old into next. Previous is the text in old, since
+// a member can miss the changes in between.
+func Difference(old, next Table) map[string]Change {
+	changes := make(map[string]Change)
+	for _, name := range Changed(old, next) {
+		c := next.Entries[name].change()
+		c.Previous = old.Entries[name].Text
+		changes[name] = c
 	}
 	return changes
 }
@@ -56,8 +80,10 @@ type Result struct {
 	Unasked int `json:"unasked,omitzero" codec:"Unasked,omitempty"`
 	// Confirmed reports that the change survives a restart of all hosts.
 	Confirmed bool `json:"confirmed" codec:"Confirmed"`
-	// Replaced reports that a concurrent write has already given the name another text.
+	// Replaced reports that a concurrent write has already given a name another text.
 	Replaced bool `json:"replaced" codec:"Replaced"`
+	// Restored has the texts that an undo has written. An empty one has deleted its name.
+	Restored map[string]string `json:"restored,omitempty" codec:"Restored,omitempty"`
 }
 
 // Receipt is what a writer knows about one member after it has sent its table.

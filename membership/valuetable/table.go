@@ -1,6 +1,9 @@
 // Package valuetable holds the values that all members share, and the rules for merging them. It
 // has no clock and does no I/O.
 //
+// Start with [Table.Write] and [Merge]. A [Replica] is one member's table, and decides which
+// [Message] brings a peer up to date.
+//
 // Its API is not stable.
 package valuetable
 
@@ -14,8 +17,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 )
 
 // Limits of a write. A merge ignores ValuesMax and DeletedMax, because members could otherwise
@@ -29,10 +30,10 @@ const (
 	stampMax = 1<<53 - 1 // the largest integer that all JSON readers keep exactly
 )
 
-// Errors of a write that exceeds a limit.
+// Errors of a write that depend on the table.
 var (
-	ErrTooLong = fmt.Errorf("a value can be at most %d bytes", TextBytesMax)
-	ErrFull    = fmt.Errorf("a cluster can have at most %d values; delete one first", ValuesMax)
+	ErrFull       = fmt.Errorf("a cluster can have at most %d values; delete one first", ValuesMax)
+	ErrNoPrevious = errors.New("its previous value is not known")
 )
 
 // Entry is the latest write to a name. An empty Text records a deletion.
@@ -40,15 +41,26 @@ type Entry struct {
 	Text  string `json:"value,omitempty"`
 	Stamp int64  `json:"stamp"` // milliseconds since 1970, or more
 	By    string `json:"by"`
-	// The last release drops these fields when it passes an entry on.
-	User string `json:"user,omitempty"` // the name of a token or of a local account
+
+	// The last release does not write these fields, and drops them when it passes an entry on.
+	User string `json:"user,omitempty"` // the name of a token, or a local account
 	Time int64  `json:"time,omitempty"` // seconds since 1970, by the writer's clock
-	Was  string `json:"was,omitempty"`  // the last other text that the writer knew
+	Was  string `json:"was,omitempty"`  // the text that an undo restores
 }
 
+// hasHistory reports whether User, Time and Was are known.
+func (e Entry) hasHistory() bool { return e.Time != 0 }
+
+// compare orders two writes to a name. An entry with its history beats a copy without it.
 func (e Entry) compare(other Entry) int {
-	return cmp.Or(cmp.Compare(e.Stamp, other.Stamp), cmp.Compare(e.By, other.By), cmp.Compare(e.Text, other.Text),
-		cmp.Compare(e.Time, other.Time), cmp.Compare(e.User, other.User), cmp.Compare(e.Was, other.Was))
+	return cmp.Or(
+		cmp.Compare(e.Stamp, other.Stamp),
+		cmp.Compare(e.By, other.By),
+		cmp.Compare(e.Text, other.Text),
+		cmp.Compare(e.Time, other.Time),
+		cmp.Compare(e.User, other.User),
+		cmp.Compare(e.Was, other.Was),
+	)
 }
 
 // Table is an immutable set of entries. The zero value is empty.
@@ -64,7 +76,8 @@ type Table struct {
 
 // Equal reports whether both tables have the same content.
 func (t Table) Equal(other Table) bool {
-	return t.Born == other.Born && t.Floor == other.Floor && slices.Equal(t.Origin, other.Origin) && maps.Equal(t.Entries, other.Entries)
+	return t.Born == other.Born && t.Floor == other.Floor &&
+		slices.Equal(t.Origin, other.Origin) && maps.Equal(t.Entries, other.Entries)
 }
 
 // Sum returns a hash of the content. It is 0 only for an empty table.
@@ -72,21 +85,24 @@ func (t Table) Sum() uint64 {
 	if t.Equal(Table{}) {
 		return 0
 	}
-	h := sha256.New()
-	b := binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(nil, t.Born), t.Floor), int64(len(t.Origin)))
+	b := binary.AppendVarint(nil, t.Born)
+	b = binary.AppendVarint(b, t.Floor)
+	b = binary.AppendVarint(b, int64(len(t.Origin)))
 	for _, hash := range t.Origin {
 		b = binary.BigEndian.AppendUint32(b, hash)
 	}
+	h := sha256.New()
+	h.Write(b)
 	for _, name := range slices.Sorted(maps.Keys(t.Entries)) {
 		e := t.Entries[name]
-		b = binary.AppendVarint(binary.AppendVarint(b, e.Stamp), e.Time)
+		b = binary.AppendVarint(b[:0], e.Stamp)
+		b = binary.AppendVarint(b, e.Time)
 		for _, text := range [...]string{name, e.Text, e.By, e.User, e.Was} {
-			b = append(binary.AppendVarint(b, int64(len(text))), text...)
+			b = binary.AppendVarint(b, int64(len(text)))
+			b = append(b, text...)
 		}
 		h.Write(b)
-		b = b[:0]
 	}
-	h.Write(b)
 	return binary.BigEndian.Uint64(h.Sum(nil)) | 1
 }
 
@@ -101,17 +117,21 @@ func (t Table) Latest() int64 {
 
 // Merge returns the later write for each name.
 func Merge(a, b Table) Table {
-	if a.Born != b.Born && a.Born != 0 && b.Born != 0 {
-		if cmp.Or(cmp.Compare(a.Floor, b.Floor), cmp.Compare(len(a.Entries), len(b.Entries)), cmp.Compare(b.Born, a.Born)) < 0 {
+	if areBegunApart := a.Born != b.Born && a.Born != 0 && b.Born != 0; areBegunApart {
+		if a.isSmallerThan(b) {
 			a, b = b, a
 		}
 		b = b.liftedOver(a)
 	}
-	merged := Table{Origin: a.Origin.union(b.Origin), Born: cmp.Or(a.Born, b.Born), Floor: max(a.Floor, b.Floor), Entries: make(map[string]Entry)}
+	merged := Table{
+		Origin:  a.Origin.union(b.Origin),
+		Born:    cmp.Or(a.Born, b.Born),
+		Floor:   max(a.Floor, b.Floor),
+		Entries: make(map[string]Entry),
+	}
 	for _, pair := range [][2]Table{{a, b}, {b, a}} {
 		for name, e := range pair[0].Entries { //order-free: each name is decided by itself
-			other, isListed := pair[1].Entries[name]
-			if isListed && e.compare(other) >= 0 || !isListed && e.Stamp > pair[1].Floor {
+			if !pair[1].replaces(name, e) {
 				merged.Entries[name] = e
 			}
 		}
@@ -119,8 +139,28 @@ func Merge(a, b Table) Table {
 	return merged
 }
 
-// liftedOver returns t as a part of a table that was begun apart from it. Neither floor stands for a
-// deletion of the other's names, and members that have not merged yet still apply that of larger.
+// replaces reports whether t has a later write to the name than e.
+func (t Table) replaces(name string, e Entry) bool {
+	if own, isListed := t.Entries[name]; isListed {
+		return own.compare(e) > 0
+	}
+	return e.Stamp <= t.Floor
+}
+
+// isSmallerThan decides which of two tables that were begun apart becomes a part of the other.
+func (t Table) isSmallerThan(other Table) bool {
+	return cmp.Or(
+		cmp.Compare(t.Floor, other.Floor),
+		cmp.Compare(len(t.Entries), len(other.Entries)),
+		cmp.Compare(other.Born, t.Born),
+	) < 0
+}
+
+// liftedOver returns t as a part of a table that was begun apart from it.
+//
+// Suppose that staging has deleted hundreds of names, and then joins production. Its floor must not
+// delete production's older values, but members that have not merged yet still apply it. These
+// values therefore get a stamp above the floor.
 func (t Table) liftedOver(larger Table) Table {
 	lifted := Table{Origin: t.Origin, Entries: maps.Clone(t.Entries)}
 	for name, e := range t.Entries { //order-free: each name is decided by itself
@@ -134,9 +174,16 @@ func (t Table) liftedOver(larger Table) Table {
 
 // Changed returns the sorted names whose text differs between two tables.
 func Changed(a, b Table) []string {
-	names := slices.Concat(slices.Sorted(maps.Keys(a.Entries)), slices.Sorted(maps.Keys(b.Entries)))
+	var names []string
+	for _, t := range []Table{a, b} {
+		for name := range t.Entries { //order-free: sorted below
+			if a.Entries[name].Text != b.Entries[name].Text {
+				names = append(names, name)
+			}
+		}
+	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return a.Entries[name].Text == b.Entries[name].Text })
+	return slices.Compact(names)
 }
 
 // Write returns a table in which the names have the texts. The write is later than all that t
@@ -146,17 +193,33 @@ func Changed(a, b Table) []string {
 func (t Table) Write(texts map[string]string, by, user string, now time.Time) (Table, error) {
 	// A clock in the far future must leave room for later stamps.
 	stamp := max(min(now.UnixMilli(), stampMax/2), t.Latest()+1)
-	next := Table{Origin: t.Origin, Born: cmp.Or(t.Born, stamp), Floor: t.Floor, Entries: map[string]Entry{}}
-	maps.Copy(next.Entries, t.Entries)
-	for name, text := range texts { //order-free: each name is set by itself
-		old := t.Entries[name]
+	written := Entry{
+		Stamp: stamp,
 		// JSON would change invalid bytes on the way, and members would then differ forever.
-		e := Entry{text, stamp, strings.ToValidUTF8(by, "\uFFFD"), strings.ToValidUTF8(user, "\uFFFD"), max(now.UnixMilli()/1000, 1), old.Text}
-		if text == old.Text { // a script that is run twice must not use up the undo
+		By:   strings.ToValidUTF8(by, "\uFFFD"),
+		User: strings.ToValidUTF8(user, "\uFFFD"),
+		Time: max(now.UnixMilli()/1000, 1),
+	}
+	next := Table{
+		Origin:  t.Origin,
+		Born:    cmp.Or(t.Born, stamp),
+		Floor:   t.Floor,
+		Entries: make(map[string]Entry),
+	}
+	maps.Copy(next.Entries, t.Entries)
+	isRepeated := t.has(texts)
+	for name, text := range texts { //order-free: each name is set by itself
+		old, e := t.Entries[name], written
+		e.Text = text
+		e.Was = old.Text
+		// A script that is run twice must not use up the undo. But if a write has a new host and
+		// the same port, its undo must not bring back an earlier port.
+		if isRepeated && old.hasHistory() {
 			e.Was = old.Was
 		}
 		next.Entries[name] = e
 	}
+	// A table that a merge has overfilled can still be changed, as long as it does not grow.
 	if n := len(next.Values()); n > ValuesMax && n > len(t.Values()) {
 		return t, ErrFull
 	}
@@ -165,6 +228,29 @@ func (t Table) Write(texts map[string]string, by, user string, now time.Time) (T
 		return t, err
 	}
 	return next, nil
+}
+
+// has reports whether the names already have the texts.
+func (t Table) has(texts map[string]string) bool {
+	for name, text := range texts { //order-free: any difference will do
+		if t.Entries[name].Text != text {
+			return false
+		}
+	}
+	return true
+}
+
+// Previous returns the texts whose write undoes the latest change of each name.
+func (t Table) Previous(names []string) (map[string]string, error) {
+	texts := make(map[string]string)
+	for _, name := range names {
+		e := t.Entries[name]
+		if !e.hasHistory() {
+			return nil, fmt.Errorf("cannot undo %s: %w", name, ErrNoPrevious)
+		}
+		texts[name] = e.Was
+	}
+	return texts, nil
 }
 
 // dropOldDeletions replaces all but the latest DeletedMax deletions by the floor.
@@ -178,8 +264,14 @@ func (t *Table) dropOldDeletions() {
 	if len(stamps) > DeletedMax {
 		slices.Sort(stamps)
 		t.Floor = max(t.Floor, stamps[len(stamps)-DeletedMax-1])
-		maps.DeleteFunc(t.Entries, func(_ string, e Entry) bool { return e.Text == "" && e.Stamp <= t.Floor })
+		t.dropDeletionsBelowFloor()
 	}
+}
+
+func (t *Table) dropDeletionsBelowFloor() {
+	maps.DeleteFunc(t.Entries, func(_ string, e Entry) bool {
+		return e.Text == "" && e.Stamp <= t.Floor
+	})
 }
 
 // Check returns an error if a table from a file or a member is invalid.
@@ -197,40 +289,4 @@ func (t Table) Check() error {
 		return errors.New("the floor or the origin is invalid")
 	}
 	return nil
-}
-
-// Check returns an error unless name can have the text.
-func Check(name, text string) error {
-	unprintable := strings.IndexFunc(text, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp) })
-	switch {
-	case !isName(name):
-		return fmt.Errorf("invalid name %.80q: want a letter or digit followed by up to %d letters, digits, dots, dashes or underscores",
-			name, NameBytesMax-1)
-	case len(text) > TextBytesMax:
-		return fmt.Errorf("%w, but this one is %d", ErrTooLong, len(text))
-	case !utf8.ValidString(text):
-		return errors.New("a value must be UTF-8 text")
-	case unprintable >= 0:
-		r, _ := utf8.DecodeRuneInString(text[unprintable:])
-		return fmt.Errorf("a value must be one line without control characters, but this one has %q", r)
-	}
-	return nil
-}
-
-// Trim removes byte order marks, line ends and other invisible characters from the ends of a text
-// that a person has entered. It keeps plain spaces.
-func Trim(text string) string {
-	return strings.TrimFunc(text, func(r rune) bool {
-		return (r != ' ' && unicode.IsSpace(r)) || strings.ContainsRune("\ufeff\u200b\u200e\u200f\u2060", r)
-	})
-}
-
-func isName(name string) bool {
-	for i, r := range name {
-		isAlphanumeric := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9')
-		if !isAlphanumeric && (i == 0 || !strings.ContainsRune(".-_", r)) {
-			return false
-		}
-	}
-	return name != "" && len(name) <= NameBytesMax
 }

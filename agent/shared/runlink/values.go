@@ -27,10 +27,8 @@ func NewValues(ctx context.Context, cfg Config) *Values {
 	return v
 }
 
-// RecordChange adds the new text of a name to the agent's events.
-func (v *Values) RecordChange(name, text string) {
-	v.cfg.Publish(eventbus.Event{Type: eventbus.ValueChanged, Name: name, Payload: []byte(text)})
-}
+// Record adds e to the agent's events.
+func (v *Values) Record(e eventbus.Event) { v.cfg.Publish(e) }
 
 // HoldMax returns how long a reply may be delayed before the peer could give up its stream.
 func (v *Values) HoldMax() time.Duration { return v.cfg.Link.StreamTimeout() / 2 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"serf/agent/journal"
@@ -48,11 +49,12 @@ type disk struct {
 	blocked error  // why the file must not be replaced; set by load
 	damaged string // see Status.Damaged; set by load
 
+	kept atomic.Pointer[valuetable.Table] // nil unless a table of keep has not been written yet
+
 	mu    sync.Mutex
-	last  *file.Write       // nil: none since the start
-	began time.Time         // of the write in progress
-	err   error             // of the last write that has ended
-	kept  *valuetable.Table // see keep
+	last  *file.Write // nil: none since the start
+	began time.Time   // of the write in progress
+	err   error       // of the last write that has ended
 }
 
 func newDisk(path, node string, log *journal.Journal, table func() valuetable.Table) *disk {
@@ -60,15 +62,28 @@ func newDisk(path, node string, log *journal.Journal, table func() valuetable.Ta
 	d.writer = file.Writer{Path: path, Failed: d.noteResult, Repaired: func() { d.noteResult(nil) }}
 	d.writer.Content = func() []byte {
 		d.mu.Lock()
-		kept := d.kept
-		d.began, d.kept = time.Now(), nil
+		d.began = time.Now()
 		d.mu.Unlock()
-		if kept != nil {
-			d.noteResult(file.Replace(path+ignoredSuffix, d.encode(*kept)))
-		}
-		return d.encode(table())
+		// A table that has yielded is in d.kept before its successor is the latest.
+		latest := table()
+		d.writeKept()
+		return d.encode(latest)
 	}
 	return d
+}
+
+// writeKept writes the table of keep, if any. After an error, such as a full disk, the next write
+// of the file tries again.
+func (d *disk) writeKept() {
+	kept := d.kept.Load()
+	if kept == nil {
+		return
+	}
+	if err := file.Replace(d.writer.Path+ignoredSuffix, d.encode(*kept)); err != nil {
+		d.log.PrintfLimited("values kept", journal.Err, component, "Cannot set the values aside: %v", err)
+		return
+	}
+	d.kept.CompareAndSwap(kept, nil)
 }
 
 func (d *disk) encode(table valuetable.Table) []byte {
@@ -79,9 +94,7 @@ func (d *disk) encode(table valuetable.Table) []byte {
 // keep makes the next write first set t aside.
 func (d *disk) keep(t valuetable.Table) {
 	if d != nil {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.kept = &t
+		d.kept.Store(&t)
 	}
 }
 

@@ -1,9 +1,9 @@
 // Package values is the part of an agent that saves and serves the values that all members share.
 //
 // Start with Store.Read and Store.Write. The state machine of package membership holds the table
-// and spreads it. exchange.go asks a few members before a read or around a write, and disk.go stores
-// the table. Until a value is read, written or received, or a handler or a file exists, a Store has
-// no goroutine or file, and sends nothing.
+// and spreads it. refresh.go asks a few members before a read or write, confirm.go waits for the
+// members after a write, and disk.go stores the table. Until a value is read, written or received,
+// or a handler or a file exists, a Store has no goroutine or file, and sends nothing.
 //
 // Its API is not stable.
 package values
@@ -28,6 +28,8 @@ const (
 	joinedWait = time.Second
 )
 
+var errNotReceived = errors.New("this agent has not received the cluster's values yet; run serf doctor")
+
 // Config is what a Store needs of its agent.
 type Config struct {
 	Name, SnapshotPath string
@@ -49,14 +51,16 @@ type Store struct {
 	hadFile  bool
 	openedAt time.Time
 	scripts  atomic.Pointer[runlink.ValueScripts]
+	state    atomic.Pointer[state]
 
 	following sync.Once
 	readyBy   atomic.Pointer[time.Time] // when reads stop waiting for usable; nil until follow
-	// usable is set when reads and handlers may use the table, and current with Replica.IsCurrent.
-	usable, current latch
-	refreshes       rounds[error]
-	confirmations   rounds[valuetable.Result]
-	state           atomic.Pointer[state]
+	usable    latch                     // reads and handlers may use the table
+	current   latch                     // Replica.IsCurrent has been true
+
+	refreshes     rounds[error]
+	confirmations rounds[valuetable.Result]
+	counters      counters
 }
 
 // state is an immutable version of the table.
@@ -66,26 +70,8 @@ type state struct {
 	replaced chan struct{} // closed when there is a later table
 }
 
-// latch is a condition that stays true once it is set.
-type latch struct {
-	context.Context
-	set context.CancelFunc
-}
-
-func newLatch() (l latch) {
-	l.Context, l.set = context.WithCancel(context.Background())
-	return l
-}
-
-func (l latch) isSet() bool { return l.Err() != nil }
-
-// await waits until l is set, ctx ends or the timeout has passed.
-func (l latch) await(ctx context.Context, timeout time.Duration) {
-	select {
-	case <-l.Done():
-	case <-ctx.Done():
-	case <-time.After(timeout):
-	}
+func newState(r *valuetable.Replica) *state {
+	return &state{Replica: r, values: r.Table.Values(), replaced: make(chan struct{})}
 }
 
 // Open reads the file that belongs to the snapshot, if any, and replies to other members until ctx
@@ -94,10 +80,11 @@ func Open(ctx context.Context, cfg Config) *Store {
 	s := &Store{cfg: cfg, ctx: ctx, openedAt: time.Now(), usable: newLatch(), current: newLatch()}
 	var t valuetable.Table
 	if cfg.SnapshotPath != "" {
-		s.disk = newDisk(cfg.SnapshotPath+suffix, cfg.Name, cfg.Log, func() valuetable.Table { return s.state.Load().Table })
+		latest := func() valuetable.Table { return s.Replica().Table }
+		s.disk = newDisk(cfg.SnapshotPath+suffix, cfg.Name, cfg.Log, latest)
 		t, s.hadFile = s.disk.load(cfg.Link.FormerName, cfg.Link.IsClone)
 	}
-	s.state.Store(&state{new(valuetable.Replica{}.With(t)), t.Values(), make(chan struct{})})
+	s.state.Store(newState(new(valuetable.Replica{}.With(t))))
 	if s.hadFile && cfg.Link.FormerName != "" {
 		s.disk.save() // the next start no longer knows the former name
 	}
@@ -129,30 +116,29 @@ func (s *Store) Publish(r *valuetable.Replica) {
 	if r == old.Replica {
 		return
 	}
-	next, isNew := &state{r, old.values, old.replaced}, r.Sum != old.Sum
-	if isNew {
-		next.values, next.replaced = r.Table.Values(), make(chan struct{})
-	}
 	if r.Replaced != old.Replaced {
 		s.disk.keep(*r.Replaced)
-		s.cfg.Log.Printf(journal.Warn, component, "Replacing the values of this host, because they come from a cluster with another key; run serf doctor")
+		s.cfg.Log.Printf(journal.Warn, component, "Replacing the values of this host, "+
+			"because they come from a cluster with another key; run serf doctor")
 	}
-	s.state.Store(next)
+	if r.Unfetched != "" && old.Unfetched == "" {
+		s.cfg.Log.PrintfLimited("values stale", journal.Warn, component,
+			"The values may be outdated: cannot fetch those of member %q over TCP", r.Unfetched)
+	}
+	isNew := r.Sum != old.Sum
 	if isNew {
+		s.state.Store(newState(r))
 		s.disk.save()
 		close(old.replaced)
-		for _, name := range valuetable.Changed(old.Table, r.Table) {
-			e := r.Table.Entries[name]
-			s.cfg.Link.RecordChange(name, e.Text)
-			s.cfg.Log.Printf(journal.Info, component, "Value %s is now %q, set by member %q (user %q); it was %q",
-				name, e.Text, e.By, e.User, old.values[name].Value)
-		}
+		s.record(valuetable.Difference(old.Table, r.Table))
+	} else {
+		s.state.Store(&state{Replica: r, values: old.values, replaced: old.replaced})
+	}
+	if r.IsCurrent {
+		s.current.set()
+		s.usable.set()
 	}
 	if isNew || (r.IsCurrent && !old.IsCurrent) {
-		if r.IsCurrent {
-			s.current.set()
-			s.usable.set()
-		}
 		go s.applyScripts()
 	}
 }
@@ -179,7 +165,15 @@ func (s *Store) use(isCurrent bool) error {
 
 // Read returns the values by name, and a channel that is closed when they may have changed. The map
 // must not be modified. An agent that does not know the values yet waits for them, and then fails.
-func (s *Store) Read(ctx context.Context) (_ map[string]valuetable.Value, changed <-chan struct{}, _ error) {
+func (s *Store) Read(ctx context.Context) (map[string]valuetable.Value, <-chan struct{}, error) {
+	now, err := s.read(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	return now.values, now.replaced, nil
+}
+
+func (s *Store) read(ctx context.Context) (*state, error) {
 	s.follow()
 	switch {
 	case !s.usable.isSet():
@@ -187,79 +181,105 @@ func (s *Store) Read(ctx context.Context) (_ map[string]valuetable.Value, change
 	case !s.current.isSet() && len(s.others()) > 0:
 		s.current.await(ctx, joinedWait)
 	}
-	if !s.usable.isSet() {
-		return nil, nil, errors.New("this agent has not received the cluster's values yet; run serf doctor")
+	switch {
+	case s.usable.isSet():
+		return s.state.Load(), nil
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
 	}
-	now := s.state.Load()
-	return now.values, now.replaced, nil
+	return nil, errNotReceived
 }
 
-// History returns the latest change of each name. Call Read first.
-func (s *Store) History() map[string]valuetable.Change { return s.Replica().Table.History() }
+// Changes returns the latest change of each name, including recent deletions. It waits like Read,
+// and as q asks.
+func (s *Store) Changes(ctx context.Context, q valuetable.Query) (map[string]valuetable.Change, error) {
+	if len(q.Known) > 0 {
+		// The caller would wait forever for a name that no value can have.
+		if err := valuetable.CheckChange(q.Known); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		if q.Strict {
+			if err := s.refresh(ctx); err != nil {
+				return nil, err
+			}
+		}
+		now, err := s.read(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if q.IsAnsweredBy(now.Table) {
+			return now.Table.History(), nil
+		}
+		select {
+		case <-now.replaced:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-s.ctx.Done():
+			return nil, membership.ErrStopped
+		}
+	}
+}
 
 // Write sets values on all members as one change. An empty text deletes a name. After an error,
 // nothing has changed.
-func (s *Store) Write(ctx context.Context, texts map[string]string, user string) (_ valuetable.Result, err error) {
-	if len(texts) == 0 {
-		return valuetable.Result{}, errors.New("the change has no names")
-	}
-	for name, text := range texts {
-		if err := valuetable.Check(name, text); err != nil {
-			return valuetable.Result{}, err
-		}
-	}
-	// The stamp must exceed those of earlier writes that this agent has missed.
-	if err := s.Refresh(ctx); err != nil {
-		return valuetable.Result{}, fmt.Errorf("the value was not changed: %w", err)
-	}
-	var before int64
-	if stopped := s.cfg.InLoop(func(now time.Time, k *membership.ValueKeeper) {
-		before, err = k.Replica().Table.Latest(), k.Write(now, texts, user)
-	}); stopped != nil {
-		return valuetable.Result{}, stopped
-	}
-	if err != nil {
+func (s *Store) Write(ctx context.Context, texts map[string]string, user string) (valuetable.Result, error) {
+	if err := valuetable.CheckChange(texts); err != nil {
 		return valuetable.Result{}, err
 	}
+	return s.write(ctx, user, func(valuetable.Table) (map[string]string, error) { return texts, nil })
+}
+
+// Undo is a Write of the texts that the names had before their latest change.
+func (s *Store) Undo(ctx context.Context, names []string, user string) (valuetable.Result, error) {
+	if err := valuetable.CheckNames(names); err != nil {
+		return valuetable.Result{}, err
+	}
+	var restored map[string]string
+	r, err := s.write(ctx, user, func(t valuetable.Table) (_ map[string]string, err error) {
+		restored, err = t.Previous(names)
+		return restored, err
+	})
+	if err == nil {
+		r.Restored = restored
+	}
+	return r, err
+}
+
+// write writes the texts that choose returns for the current table. No other change comes between.
+func (s *Store) write(ctx context.Context, user string,
+	choose func(valuetable.Table) (map[string]string, error)) (valuetable.Result, error) {
+	// The stamp must exceed those of earlier writes that this agent has missed.
+	if err := s.refresh(ctx); err != nil {
+		return valuetable.Result{}, fmt.Errorf("the value was not changed: %w", err)
+	}
+	var (
+		texts    map[string]string
+		before   int64
+		rejected error
+	)
+	stopped := s.cfg.InLoop(func(now time.Time, k *membership.ValueKeeper) {
+		table := k.Replica().Table
+		before = table.Latest()
+		texts, rejected = choose(table)
+		if rejected == nil {
+			rejected = k.Write(now, texts, user)
+		}
+	})
+	if stopped != nil {
+		return valuetable.Result{}, stopped
+	}
+	if rejected != nil {
+		return valuetable.Result{}, rejected
+	}
 	s.follow()
-	round := s.confirmations.join(func() valuetable.Result { return s.confirm(s.ctx, before) })
-	<-round.done
-	r := round.result
+	r := s.awaitConfirmation(ctx, before)
 	for name, text := range texts {
 		r.Replaced = r.Replaced || s.state.Load().values[name].Value != text
 	}
+	if !r.Confirmed {
+		s.counters.unconfirmed.Add(1)
+	}
 	return r, nil
 }
-
-// Status is the state of a Store.
-type Status struct {
-	InUse, IsUsable bool
-	Values          int // the number of names that are set
-	// Unfetched is a member whose different values cannot be fetched, or empty.
-	Unfetched string
-	// Moved is the path at which the values from a cluster with another key have been kept, or empty.
-	Moved string
-	// Path is that of the file. It is empty if the agent has no snapshot.
-	Path string
-	// SaveErr is why the file lacks the latest table.
-	SaveErr error
-	// Damaged is the path at which a damaged file has been kept at the start, or empty.
-	Damaged string
-}
-
-// Status returns the state of s. It does not wait for the disk, and sends nothing.
-func (s *Store) Status() Status {
-	now := s.state.Load()
-	status := Status{InUse: s.readyBy.Load() != nil || now.Sum != 0, IsUsable: s.usable.isSet(), Values: len(now.values), Unfetched: now.Unfetched}
-	status.IsUsable = status.IsUsable || (s.readyBy.Load() == nil && now.Sum != 0) // nothing has asked for them yet
-	if d := s.disk; d != nil {
-		status.Path, status.SaveErr, status.Damaged = d.writer.Path, d.trouble(), d.damaged
-		if now.Replaced != nil {
-			status.Moved = d.writer.Path + ignoredSuffix
-		}
-	}
-	return status
-}
-
-// CheckName returns an error unless a value can have this name.
-func CheckName(name string) error { return valuetable.Check(name, "") }

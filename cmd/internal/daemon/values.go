@@ -18,6 +18,9 @@ func addValueStats(groups map[string]map[string]string, s values.Status) {
 		return
 	}
 	group := map[string]string{"count": strconv.Itoa(s.Values), "ready": strconv.FormatBool(s.IsUsable)}
+	if s.Stale != "" {
+		group["stale"] = s.Stale
+	}
 	if s.SaveErr != nil {
 		group["file_error"] = s.SaveErr.Error()
 	}
@@ -36,9 +39,9 @@ func valueChecks(s values.Status) (checks []doctor.Check) {
 		add(doctor.Warn, "see the manual: values.md#after-a-restart",
 			"the values file was found damaged at startup, and was saved as %s", journal.QuoteUnprintable(s.Damaged))
 	}
-	if s.Unfetched != "" {
+	if s.Stale != "" {
 		add(doctor.Warn, "allow TCP between the members",
-			"the values on this agent may be outdated, because it cannot fetch those of %s", journal.QuoteUnprintable(s.Unfetched))
+			"the values on this agent may be outdated, because %s", s.Stale)
 	}
 	if s.Moved != "" {
 		// The remedy must not be a command: -import would bring the values of staging to production.
@@ -59,9 +62,17 @@ func valueChecks(s values.Status) (checks []doctor.Check) {
 
 func collectValueMetrics(e *httpapi.Exposition, s values.Status) {
 	e.Gauge("serf_values", "Number of values on this agent.").Sample(float64(s.Values))
-	failing := 0.0
-	if s.SaveErr != nil {
-		failing = 1
+	flag := func(name, help string, isSet bool) {
+		value := 0.0
+		if isSet {
+			value = 1
+		}
+		e.Gauge(name, help).Sample(value)
 	}
-	e.Gauge("serf_values_file_failing", "Whether this agent is failing to save its values.").Sample(failing)
+	flag("serf_values_file_failing", "Whether this agent is failing to save its values.", s.SaveErr != nil)
+	flag("serf_values_stale", "Whether this agent cannot get the current values of its cluster.",
+		s.Stale != "" || (s.InUse && !s.IsUsable))
+	e.Counter("serf_values_changes_total", "Values that have changed on this agent.").Count(s.Changes)
+	e.Counter("serf_values_unconfirmed_total", "Changes through this agent that were not confirmed.").Count(s.Unconfirmed)
+	e.Counter("serf_values_fetches_failed_total", "Failed attempts to fetch the values of another member.").Count(s.FetchesFailed)
 }

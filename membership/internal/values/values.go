@@ -45,26 +45,40 @@ type Keeper struct {
 	gossip   *spread.Sender
 	newQuery func() eventbus.QueryMessage
 
-	isOff   bool
+	isOff   bool // see Disable
 	replica *valuetable.Replica
-	wanted  wire.JoinIntent // the latest offer that differs; its Node is empty if there is none
-	fetches []fetch
-	useless int    // consecutive fetches
-	failed  int    // consecutive fetches, without a peer that has the same table
-	retryAt int64  // no fetch starts earlier
-	newest  uint64 // the highest stamp in an offer
+	// wanted is the latest offer that differs and whose fetch has not started, or the zero value.
+	wanted  wire.JoinIntent
+	fetches []fetch // in progress, oldest first
+	// useless counts the consecutive fetches that did not end with equal tables. Beyond retriesMax,
+	// no fetch starts before retryAt.
+	useless int
+	retryAt int64
+	// failed counts the fetches without a reply since the table last seemed current. Beyond
+	// retriesMax, Replica.Unfetched is set.
+	failed int
+	// newest is the highest stamp in any offer, and differedAt the time of the latest offer that
+	// was worth a fetch.
+	newest     uint64
+	differedAt int64
 }
 
 // fetch is an exchange with one peer.
 type fetch struct {
 	request  *valuetable.Message
 	exchange swim.Exchange // 0 until the request is sent
-	at       int64
+	at       int64         // when the fetch began
 }
 
+func (f fetch) isUnsent() bool { return f.exchange == 0 }
+
 // New returns a Keeper without values. newQuery returns a query that selects no member.
-func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender, newQuery func() eventbus.QueryMessage) Keeper {
-	return Keeper{cfg: cfg, env: e, node: node, table: table, gossip: gossip, newQuery: newQuery, replica: &valuetable.Replica{Keys: valuetable.NewOrigin(cfg.Keys)}}
+func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender,
+	newQuery func() eventbus.QueryMessage) Keeper {
+	return Keeper{
+		cfg: cfg, env: e, node: node, table: table, gossip: gossip, newQuery: newQuery,
+		replica: &valuetable.Replica{Keys: valuetable.NewOrigin(cfg.Keys)},
+	}
 }
 
 // Disable makes the member ignore offers and requests, like one of HashiCorp Serf.
@@ -100,7 +114,9 @@ func (k *Keeper) SwitchKeys(now time.Time, keys [][]byte) {
 // Write is valuetable.Replica.Write for the local replica.
 func (k *Keeper) Write(now time.Time, texts map[string]string, user string) error {
 	r, err := k.replica.Write(texts, k.env.Name(), user, now)
-	k.Set(now, r)
+	if err == nil {
+		k.Set(now, r)
+	}
 	return err
 }
 
@@ -109,38 +125,55 @@ func (k *Keeper) AppendOffer(dst []byte) []byte {
 	if k.replica.Sum == 0 {
 		return dst
 	}
-	return wire.AppendValuesOffer(dst, k.env.Name(), k.replica.Sum, uint64(k.replica.Table.Latest()))
+	return wire.AppendValuesOffer(dst, k.env.Name(), k.replica.Sum, k.latest())
 }
+
+func (k *Keeper) latest() uint64 { return uint64(k.replica.Table.Latest()) }
 
 // OnOffer notes the table of a peer. Its stamp is 0 if it is unknown, as for a digest.
 func (k *Keeper) OnOffer(now time.Time, m wire.JoinIntent) {
-	if m.ValueSum == k.replica.Sum {
-		k.noteFetch(now, m.Node, nil)
+	if m.ValueStamp > k.newest {
+		// One peer that blocks streams must not delay the changes of other members.
+		k.newest = m.ValueStamp
+		k.retryAt = 0
 	}
-	if m.ValueStamp > k.newest { // one peer that blocks streams must not delay the changes of others
-		k.newest, k.retryAt = m.ValueStamp, 0
+	if m.ValueSum == k.replica.Sum && !k.knowsLaterTable(now) {
+		k.noteCurrent(now)
 	}
-	if k.isNews(m) && (!k.isNews(k.wanted) || m.ValueStamp >= k.wanted.ValueStamp) {
+	if !k.isWorthFetching(m) {
+		return
+	}
+	k.differedAt = k.env.At(now)
+	if !k.isWorthFetching(k.wanted) || m.ValueStamp >= k.wanted.ValueStamp {
 		k.wanted = m
 		k.env.MarkChanged()
 	}
 }
 
-// isNews reports whether a fetch from the sender of m could bring something.
+// knowsLaterTable reports whether a later table has been offered, and still seems to exist.
+//
+// A peer with the same table then proves nothing: two hosts behind a firewall both stay behind. But
+// the only member with the later table may have lost it.
+func (k *Keeper) knowsLaterTable(now time.Time) bool {
+	silence := k.env.At(now) - k.differedAt
+	return k.newest > k.latest() && silence < delayProbesMax*int64(k.cfg.ProbeInterval)
+}
+
+// isWorthFetching reports whether a fetch from the sender of m could bring something.
 //
 // A peer that is behind fetches by itself. If it also has a write that is missing here, its merged
 // table is offered afterwards.
-func (k *Keeper) isNews(m wire.JoinIntent) bool {
-	r := k.replica
-	if k.isOff || m.ValueSum == 0 || m.ValueSum == r.Sum || m.Node == k.env.Name() {
+func (k *Keeper) isWorthFetching(m wire.JoinIntent) bool {
+	differs := m.ValueSum != 0 && m.ValueSum != k.replica.Sum
+	if k.isOff || !differs || m.Node == k.env.Name() {
 		return false
 	}
-	return m.ValueStamp == 0 || m.ValueStamp >= uint64(r.Table.Latest())
+	return m.ValueStamp == 0 || m.ValueStamp >= k.latest()
 }
 
 // Deadline returns when Fire must be called.
 func (k *Keeper) Deadline() int64 {
-	if i := slices.IndexFunc(k.fetches, func(f fetch) bool { return f.exchange == 0 }); i >= 0 {
+	if i := slices.IndexFunc(k.fetches, fetch.isUnsent); i >= 0 {
 		return k.fetches[i].at
 	}
 	return k.nextStart()
@@ -162,20 +195,35 @@ func (k *Keeper) nextStart() int64 {
 // Fire sends the requests that are due.
 func (k *Keeper) Fire(now time.Time) {
 	if at := k.env.At(now); k.nextStart() <= at {
-		if k.isNews(k.wanted) {
-			k.fetches = append(k.fetches, fetch{request: new(k.replica.Request(k.wanted.Node, -1)), at: at})
+		if k.isWorthFetching(k.wanted) { // another fetch may have brought the table meanwhile
+			request := k.replica.Request(k.wanted.Node, valuetable.NoEntries)
+			k.fetches = append(k.fetches, fetch{request: &request, at: at})
 		}
 		k.wanted = wire.JoinIntent{}
 	}
-	for i := range k.fetches {
-		f := &k.fetches[i]
-		if m, known := k.node.Lookup(string(f.request.To)); f.exchange == 0 && known && m.Status != swim.Dead {
-			q := k.newQuery()
-			q.Name, q.Payload = []byte(valuetable.QueryName), valuetable.Encode(f.request)
-			f.exchange, _ = k.node.SendUserRequest(now, m.Info.Addr, eventbus.AppendQuery(nil, &q)) // a digest repeats it
+	for i, f := range k.fetches {
+		if f.isUnsent() {
+			k.fetches[i].exchange = k.send(now, f.request)
 		}
 	}
-	k.fetches = slices.DeleteFunc(k.fetches, func(f fetch) bool { return f.exchange == 0 })
+	// A later digest starts another fetch for each request that could not be sent.
+	k.fetches = slices.DeleteFunc(k.fetches, fetch.isUnsent)
+}
+
+// send sends a request. It returns 0 if that is not possible.
+func (k *Keeper) send(now time.Time, request *valuetable.Message) swim.Exchange {
+	m, isKnown := k.node.Lookup(string(request.To))
+	if !isKnown || m.Status == swim.Dead {
+		return 0
+	}
+	q := k.newQuery()
+	q.Name = []byte(valuetable.QueryName)
+	q.Payload = valuetable.Encode(request)
+	exchange, err := k.node.SendUserRequest(now, m.Info.Addr, eventbus.AppendQuery(nil, &q))
+	if err != nil {
+		return 0
+	}
+	return exchange
 }
 
 // OnExchange merges the reply to a fetch. It returns false if e belongs to another exchange.
@@ -184,37 +232,56 @@ func (k *Keeper) OnExchange(now time.Time, e *swim.Event) bool {
 	if i < 0 {
 		return false
 	}
-	var next *valuetable.Message
-	reply, err := valuetable.DecodeMessage(e.Payload)
-	if e.Err == nil && err == nil {
-		next = k.OnReply(now, k.fetches[i].request, &reply)
+	f := &k.fetches[i]
+	isUseful := false
+	if reply, err := valuetable.DecodeMessage(e.Payload); e.Err == nil && err == nil {
+		if next := k.OnReply(now, f.request, &reply); next != nil {
+			f.request = next
+			f.exchange = 0
+			return true
+		}
+		isUseful = reply.TableSum() == k.replica.Sum
 	}
-	if next != nil {
-		k.fetches[i].request, k.fetches[i].exchange = next, 0
-		return true
+	if e.Err != nil {
+		k.noteFailure(now, string(f.request.To))
+	} else {
+		k.noteCurrent(now)
 	}
-	k.noteFetch(now, string(k.fetches[i].request.To), e.Err)
 	k.fetches = slices.Delete(k.fetches, i, i+1)
+	k.planRetry(now, isUseful)
 	k.env.MarkChanged()
-	if k.useless++; e.Err == nil && err == nil && reply.TableSum() == k.replica.Sum {
-		k.useless = 0
-	}
-	if k.retryAt = 0; k.useless > retriesMax {
-		k.retryAt = k.env.At(now) + int64(k.cfg.ProbeInterval)*min(int64(1)<<min(k.useless-retriesMax-1, 16), delayProbesMax)
-	}
 	return true
 }
 
-// noteFetch keeps Replica.Unfetched current.
-func (k *Keeper) noteFetch(now time.Time, peer string, err error) {
-	if k.failed++; err == nil {
-		k.failed = 0
+// planRetry sets the earliest time of the next fetch, after one has ended.
+func (k *Keeper) planRetry(now time.Time, wasUseful bool) {
+	k.useless++
+	if wasUseful {
+		k.useless = 0
 	}
-	if k.failed <= retriesMax {
-		peer = ""
+	k.retryAt = 0
+	if doublings := k.useless - retriesMax - 1; doublings >= 0 {
+		probes := min(int64(1)<<min(doublings, 16), delayProbesMax)
+		k.retryAt = k.env.At(now) + probes*int64(k.cfg.ProbeInterval)
 	}
-	if r := *k.replica; r.Unfetched != peer {
+}
+
+// noteFailure notes that a fetch from peer did not get a reply.
+func (k *Keeper) noteFailure(now time.Time, peer string) {
+	k.failed++
+	r := *k.replica
+	r.FetchesFailed++
+	if k.failed > retriesMax {
 		r.Unfetched = peer
+	}
+	k.Set(now, r)
+}
+
+// noteCurrent notes that the table is probably not outdated.
+func (k *Keeper) noteCurrent(now time.Time) {
+	k.failed = 0
+	if r := *k.replica; r.Unfetched != "" {
+		r.Unfetched = ""
 		k.Set(now, r)
 	}
 }
@@ -242,14 +309,15 @@ func (k *Keeper) OnRequest(now time.Time, q *valuetable.Message) *valuetable.Mes
 	return &reply
 }
 
-// OnStream returns the reply to the message of a stream, or nil if it is no request for values.
+// OnStream returns the reply to the message of a stream, or nil if it is not a request for values.
 func (k *Keeper) OnStream(now time.Time, b []byte) []byte {
 	m, err := eventbus.DecodeQuery(b)
 	if k.isOff || err != nil || string(m.Name) != valuetable.QueryName {
 		return nil
 	}
 	q, err := valuetable.DecodeMessage(m.Payload)
-	if k.env.Reject(err); err != nil {
+	if err != nil {
+		k.env.Reject(err)
 		return nil
 	}
 	if reply := k.OnRequest(now, &q); reply != nil {

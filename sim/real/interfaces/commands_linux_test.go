@@ -42,6 +42,8 @@ func commandCalls() []call {
 		command("serf release -service=api -list", 0),
 		command("serf values -set mode={count}", 0),
 		command("serf values", 0),
+		command("serf values -history", 0),
+		command("serf values -strict -get mode", 0),
 		command("serf tags -list", 0),
 		command("serf tags -set command={count}", shared),
 		command("serf join {seed}", shared),

@@ -20,6 +20,8 @@ func httpCalls() []call {
 		"GET /v1/rtt?to={probed}", "GET /v1/targets?service=http", "GET /v1/verdict", "GET /v1/info",
 		"GET /v1/events?limit=5", "GET /v1/stream", "GET /v1/log", "POST /v1/doctor?quick=true",
 		"PUT /v1/values/mode", "GET /v1/values", "GET /v1/values/mode", "DELETE /v1/values/mode",
+		"PATCH /v1/values", "POST /v1/values", "POST /v1/values/mode/undo",
+		"GET /v1/values?history=true", "GET /v1/values?strict=true",
 		"GET /v1/tags", "PATCH /v1/tags", "PUT /v1/tags", "POST /v1/join",
 		"POST /v1/queries/uptime", "GET /v1/keys", "POST /v1/keys/install", "POST /v1/keys/use",
 		"POST /v1/keys/remove", "POST /v1/events/deploy",
@@ -32,6 +34,8 @@ func httpCalls() []call {
 // bodies has the body of each request that needs one.
 var bodies = map[string]string{
 	"PUT /v1/values/mode":    "http-{count}",
+	"PATCH /v1/values":       `{"mode":"patch-{count}","count":"{count}"}`,
+	"POST /v1/values":        `{"values":{"mode":{"value":"import-{count}"}}}`,
 	"PATCH /v1/tags":         `{"patch":"{count}"}`,
 	"PUT /v1/tags":           `{"port_api":"8080","put":"{count}"}`,
 	"POST /v1/join":          `{"addresses":["{seed}"]}`,

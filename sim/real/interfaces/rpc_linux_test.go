@@ -53,7 +53,8 @@ func rpcCalls() []call {
 		{"RPC set-values", 0, func(c *client) error {
 			return errorOf(c.rpc.SetValues(ctx, map[string]string{"mode": fmt.Sprint(c.count), "count": fmt.Sprint(c.count)}))
 		}},
-		{"RPC read-values", 0, func(c *client) error { return errorOf(c.rpc.ReadValues(ctx, rpc.ValueQuery{})) }},
+		{"RPC undo-values", 0, func(c *client) error { return errorOf(c.rpc.UndoValues(ctx, "mode")) }},
+		{"RPC read-values", 0, func(c *client) error { return errorOf(c.rpc.ReadValues(ctx, rpc.ValueQuery{Strict: true})) }},
 		{"RPC values", 0, func(c *client) error { return errorOf(c.rpc.Values(ctx, "")) }},
 		{"RPC join", shared, func(c *client) error { return errorOf(c.rpc.Join(ctx, []string{c.seed}, false)) }},
 		{"RPC tags", shared, func(c *client) error {

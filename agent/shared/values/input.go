@@ -1,0 +1,95 @@
+package values
+
+import (
+	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"serf/agent/shared/file"
+	"serf/membership/valuetable"
+)
+
+// This file decodes the changes that users write as JSON.
+
+// InputBytesMax limits a backup or a patch. A full table with each character escaped is smaller.
+const InputBytesMax = 2 << 20
+
+// DecodeBackup returns the texts in the output of "serf values -format=json", or in the file of an
+// agent.
+func DecodeBackup(content []byte) (map[string]string, error) {
+	const form = `want the output of serf values -format=json, as in {"values":{"x":{"value":"on"}}}`
+	var backup struct {
+		Format int                         `json:"serf_values"`
+		Values map[string]valuetable.Value `json:"values"`
+	}
+	if err := decodeInput(content, &backup, form); err != nil {
+		return nil, err
+	}
+	if backup.Format != 0 {
+		// A damaged file gets the same suffix as one that is only set aside.
+		_, table, err := decodeFile(file.Text(content))
+		if err != nil {
+			return nil, fmt.Errorf("the agent's file is damaged or was edited: %w", err)
+		}
+		backup.Values = table.Values()
+	}
+	if len(backup.Values) == 0 { // as after a backup that has failed
+		return nil, errors.New("the backup does not have any values: " + form)
+	}
+	texts := make(map[string]string)
+	for _, name := range slices.Sorted(maps.Keys(backup.Values)) {
+		texts[name] = backup.Values[name].Value
+		if texts[name] == "" {
+			return nil, fmt.Errorf("%.80q does not have a value, and an import deletes nothing", name)
+		}
+	}
+	return texts, nil
+}
+
+// DecodePatch returns the texts in a JSON object that has a string for each name to set, and null
+// for each name to delete.
+func DecodePatch(content []byte) (map[string]string, error) {
+	const form = `want an object with strings, or null to delete, as in {"db.port":"5432"}`
+	var patch map[string]*string
+	if err := decodeInput(content, &patch, form); err != nil {
+		return nil, err
+	}
+	texts := make(map[string]string)
+	for _, name := range slices.Sorted(maps.Keys(patch)) {
+		switch text := patch[name]; {
+		case text == nil:
+			texts[name] = ""
+		case *text == "": // probably an unset variable
+			return nil, fmt.Errorf("the value for %.80q is empty; use null to delete it", name)
+		default:
+			texts[name] = *text
+		}
+	}
+	return texts, nil
+}
+
+// decodeInput decodes a JSON text. form describes it, for the error.
+func decodeInput(content []byte, to any, form string) error {
+	err := file.UnmarshalText(content, to)
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		place := ""
+		if mismatch.Field != "" {
+			place = fmt.Sprintf(" at %.100q", mismatch.Field)
+		}
+		return fmt.Errorf("unexpected %s%s: %s", mismatch.Value, place, form)
+	}
+	if err != nil {
+		return err
+	}
+	// The decoder above takes the last of two texts for a name, and replaces broken escapes.
+	var raw jsontext.Value
+	err = jsonv2.Unmarshal(file.Text(content), &raw)
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return fmt.Errorf("%w at %.100q", syntax.Err, syntax.JSONPointer)
+	}
+	return err
+}

@@ -1,0 +1,114 @@
+package values
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"serf/agent/journal"
+	"serf/eventbus"
+	"serf/membership/valuetable"
+)
+
+// This file shows what a Store does: in its status, in the log and in events.
+
+// summaryNamesMax is the number of names in the summary of an event.
+const summaryNamesMax = 3
+
+// Status is the state of a Store.
+type Status struct {
+	InUse, IsUsable bool
+	Values          int // the number of names that are set
+	// Stale is empty unless the values may be outdated. It is then a printable reason.
+	Stale string
+	// Moved is empty, or the path at which the values from a cluster with another key are kept.
+	Moved string
+	// Path is that of the file. It is empty if the agent has no snapshot.
+	Path string
+	// SaveErr is why the file lacks the latest table.
+	SaveErr error
+	// Damaged is the path at which a damaged file has been kept at the start, or empty.
+	Damaged string
+
+	Changes       uint64 // names whose text has changed on this agent
+	Unconfirmed   uint64 // writes of this agent that could still be lost
+	FetchesFailed uint64
+}
+
+type counters struct{ changes, unconfirmed atomic.Uint64 }
+
+// Status returns the state of s. It does not wait for the disk, and sends nothing.
+func (s *Store) Status() Status {
+	now := s.state.Load()
+	wasAsked := s.readyBy.Load() != nil
+	status := Status{
+		InUse: wasAsked || now.Sum != 0 || now.Unfetched != "",
+		// Only a read or a handler makes the agent check a table that it has received.
+		IsUsable:      s.usable.isSet() || (!wasAsked && now.Sum != 0),
+		Values:        len(now.values),
+		Changes:       s.counters.changes.Load(),
+		Unconfirmed:   s.counters.unconfirmed.Load(),
+		FetchesFailed: now.FetchesFailed,
+	}
+	if now.Unfetched != "" {
+		status.Stale = "it cannot fetch those of " + journal.QuoteUnprintable(now.Unfetched)
+	}
+	if d := s.disk; d != nil {
+		status.Path = d.writer.Path
+		status.SaveErr = d.trouble()
+		status.Damaged = d.damaged
+		if now.Replaced != nil {
+			status.Moved = d.writer.Path + ignoredSuffix
+		}
+	}
+	return status
+}
+
+// record logs each name that a new table has changed. All of them make one event, so that an import
+// does not displace the other recent events.
+func (s *Store) record(changes map[string]valuetable.Change) {
+	if len(changes) == 0 {
+		return
+	}
+	s.counters.changes.Add(uint64(len(changes)))
+	names := slices.Sorted(maps.Keys(changes))
+	var authors []string
+	for _, name := range names {
+		c := changes[name]
+		authors = append(authors, Author(c))
+		s.cfg.Log.Printf(journal.Info, component, "Value %s is now %q, set by %s; it was %q",
+			name, c.Value, Author(c), c.Previous)
+	}
+	slices.Sort(authors)
+	plain := func(text string) string { return text }
+	quoted := func(name string) string { return fmt.Sprintf("%.80q", changes[name].Value) }
+	summary := journal.JoinFirst(names, summaryNamesMax, quoted, ", ", " ") + " by " +
+		journal.JoinFirst(slices.Compact(authors), summaryNamesMax, plain, ", ", " ")
+	s.cfg.Link.Record(eventbus.Event{
+		Type:    eventbus.ValueChanged,
+		Name:    journal.JoinFirst(names, summaryNamesMax, plain, ", ", " "),
+		Payload: []byte(summary),
+		Changes: changes,
+	})
+}
+
+// Author returns the user and the member that made a change, as printable text.
+func Author(c valuetable.Change) string {
+	// The table does not name a member for a deletion that it no longer lists.
+	member := journal.QuoteUnprintable(cmp.Or(c.By, "an unknown member"))
+	if c.User == "" {
+		return member
+	}
+	return journal.QuoteUnprintable(c.User) + " on " + member
+}
+
+// LocalUser returns the user of a change that a local account has asked for without a token. uid is
+// negative on a system without user IDs.
+func LocalUser(uid int) string {
+	if uid < 0 {
+		return ""
+	}
+	return fmt.Sprint("uid ", uid)
+}

@@ -1,0 +1,169 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/rpc"
+	"serf/agent/shared/values"
+	"serf/cmd/internal/display"
+	"serf/membership/valuetable"
+)
+
+const (
+	// exitUnconfirmed is the status of a change that may be in effect, but could still be lost.
+	exitUnconfirmed = 2
+	// valueMembersMax is the number of members that a line about a change names.
+	valueMembersMax = 20
+)
+
+// setValues makes one change of -import, -set and -delete.
+func (p *program) setValues(c *cli.Context) error {
+	change, err := p.valueChange(c)
+	if err != nil {
+		return err
+	}
+	client, err := p.open(c)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for _, name := range texts(c, "delete") {
+		// The deletion is still made, because a host that is cut off may have the value.
+		if all, err := client.Values(c.Context, name); err == nil && all[name].Value == "" {
+			p.warnOfEach([]string{name + " is not set; run serf values to list all values"})
+		}
+	}
+	r, err := client.SetValues(c.Context, change)
+	first := slices.Sorted(maps.Keys(change))[0]
+	return p.reportValueChange(c, r, err, "check the value with serf values -get "+first+", or retry the change")
+}
+
+// valueChange returns the texts of -import, -set and -delete by name.
+func (p *program) valueChange(c *cli.Context) (map[string]string, error) {
+	change := map[string]string{}
+	if path := c.String("import"); c.IsSet("import") {
+		content, err := p.inputUpTo(path, valuetable.BytesMax)
+		if err == nil {
+			change, err = values.DecodeBackup(content)
+		}
+		if err != nil {
+			return nil, failure("Error importing %q: %v", path, err)
+		}
+	}
+	add := func(name, text string) error {
+		if _, isRepeated := change[name]; isRepeated {
+			return failure("Error: the name %q is given twice", name)
+		}
+		change[name] = text
+		return nil
+	}
+	for _, argument := range texts(c, "set") {
+		name, text, _ := strings.Cut(argument, "=")
+		text = strings.TrimFunc(text, valuetable.IsInvisible)
+		if err := p.checkSetArgument(name, text); err != nil {
+			return nil, err
+		}
+		if err := add(name, text); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range texts(c, "delete") {
+		if err := add(name, ""); err != nil {
+			return nil, err
+		}
+	}
+	if err := valuetable.CheckChange(change); err != nil {
+		return nil, failure("Error: %v", err)
+	}
+	return change, nil
+}
+
+// checkSetArgument rejects a text that is probably not meant as the value.
+func (p *program) checkSetArgument(name, text string) error {
+	if text == "" { // probably an unset variable
+		return usageFailure("-set requires NAME=VALUE. To remove a value, use -delete.")
+	}
+	// Other tools read a file or standard input for these. If this one did, a script that passes on
+	// a user's text could publish any file of its host, such as the encryption key.
+	if text == "-" || strings.HasPrefix(text, "@") {
+		p.hint(`to set the content of a file, use -set "NAME=$(cat FILE)"`)
+		p.hint(`to set such a text itself, pass {"values":{"NAME":{"value":"@daily"}}} to -import -`)
+		return failure("Error: the value for %.80q is %.80q, but -set does not read files or standard input", name, text)
+	}
+	return nil
+}
+
+func (p *program) undoValues(c *cli.Context) error {
+	names := texts(c, "undo")
+	if err := valuetable.CheckNames(names); err != nil {
+		return failure("Error: %v", err)
+	}
+	client, err := p.open(c)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	r, err := client.UndoValues(c.Context, names...)
+	return p.reportValueChange(c, r, err, "check serf values -history before you retry, because a second undo undoes the first")
+}
+
+// reportValueChange prints the outcome of a change. advice is the hint if that is not known.
+func (p *program) reportValueChange(c *cli.Context, r rpc.ValueResult, err error, advice string) error {
+	if _, isRejected := errors.AsType[*rpc.RemoteError](err); isRejected {
+		return failure("Error changing the value: %v", err)
+	}
+	if err != nil {
+		p.hint(advice)
+		return exit{status: exitUnconfirmed, text: fmt.Sprintf("The change may or may not be in effect: %v", err)}
+	}
+	if !r.Confirmed {
+		p.hint("run serf doctor on each host; agents need snapshot_path and a working disk to save values")
+		if r.Restored != nil {
+			p.hint("then repeat the change with -set or -delete, because a second undo undoes the first")
+		}
+	}
+	// The status 1 for an output that cannot be written would say that nothing has changed.
+	if err := p.show(c, valueResultText(r), r); err != nil || !r.Confirmed {
+		return exit{status: exitUnconfirmed}
+	}
+	return nil
+}
+
+func valueResultText(r rpc.ValueResult) string {
+	var lines []string
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	for _, name := range slices.Sorted(maps.Keys(r.Restored)) {
+		add("%s is now %s", printable(name), quotedValue(r.Restored[name]))
+	}
+	add("Members that have the change: %d", r.Members)
+	if r.Unasked > 0 {
+		add("Members that are getting it by gossip: %d", r.Unasked)
+	}
+	if len(r.Unreached) > 0 {
+		add("Members that will get it when they return: %s", valueMembers(r.Unreached))
+	}
+	if len(r.Unsupported) > 0 {
+		add("Members that do not support values: %s", valueMembers(r.Unsupported))
+	}
+	if r.Replaced {
+		add("A concurrent change has already replaced it.")
+	}
+	if !r.Confirmed {
+		add("The change could still be lost. Members that have saved it: %d", r.Saved)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func valueMembers(names []string) string {
+	var shown []string
+	for _, name := range names {
+		shown = append(shown, printable(name))
+	}
+	return display.First(shown, valueMembersMax, ", ")
+}
