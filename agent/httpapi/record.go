@@ -18,6 +18,7 @@ type record struct {
 	number  uint64
 	kind    string   // one of recordKinds
 	name    string   // of a user event, query or run
+	values  []string // the names that a change of values has changed
 	members []string // of the other kinds
 	text    []byte   // JSON; nil if event is set
 	event   *userEvent
@@ -41,6 +42,9 @@ type userEvent struct {
 func eventRecord(e eventbus.Event, at time.Time) record {
 	// The name of a small event shares its memory with a second copy of the payload.
 	r := record{kind: e.Type.String(), name: strings.Clone(e.Name)}
+	for name := range e.Changes {
+		r.values = append(r.values, name)
+	}
 	if e.Type == eventbus.User {
 		r.event = &userEvent{at: at, ltime: e.LTime, payload: e.Payload, coalesce: e.Coalesce}
 	} else {
@@ -103,12 +107,14 @@ func eventJSON(e eventbus.Event, at time.Time) []byte {
 		Coalesce *bool     `json:"coalesce,omitempty"`
 		*query
 		payloadJSON
+		Changes map[string]eventbus.ValueChange `json:"changes,omitempty"`
 	}{Event: e.Type.String(), Time: at.UTC(), Name: validUTF8(e.Name), LTime: &e.LTime, payloadJSON: payloadOf(e.Payload)}
 	switch e.Type {
 	case eventbus.User:
 		v.Coalesce = &e.Coalesce
 	case eventbus.ValueChanged:
 		v.LTime = nil
+		v.Changes = e.Changes
 	case eventbus.RunSent:
 		v.Run, v.LTime, v.payloadJSON = string(e.Payload), nil, payloadJSON{}
 	default:

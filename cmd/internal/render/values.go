@@ -87,7 +87,7 @@ type valuesReading struct {
 }
 
 func readValues(ctx context.Context, client *rpc.Client) valuesReading {
-	values, err := client.ValueChanges(ctx)
+	values, err := client.ReadValues(ctx, rpc.ValueQuery{})
 	if err != nil {
 		return valuesReading{err: fmt.Errorf("cannot get the values from the agent: %w", err)}
 	}

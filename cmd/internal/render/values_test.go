@@ -31,7 +31,10 @@ func (m *mockValues) Read(context.Context) (map[string]rpc.Value, <-chan struct{
 	return map[string]rpc.Value{"x": {Value: *text}}, nil, nil
 }
 
-func (m *mockValues) History() map[string]rpc.ValueChange { return nil }
+func (m *mockValues) Changes(ctx context.Context, _ rpc.ValueQuery) (map[string]rpc.ValueChange, error) {
+	all, _, err := m.Read(ctx)
+	return map[string]rpc.ValueChange{"x": {Value: all["x"].Value}}, err
+}
 
 const withValue = nodes + `{{value "x" "off"}}`
 
