@@ -145,8 +145,6 @@ func (s *source) read(ctx context.Context) (r reading, err error) {
 	if err != nil {
 		return r, err
 	}
-	// Such a member would seem to have given up its services.
-	members = slices.DeleteFunc(members, func(m rpc.Member) bool { return m.TagsUnknown })
 	// The agent can join or lose its cluster between two requests, so the view is rated twice.
 	after, err := s.readSummary(ctx)
 	if err != nil {
@@ -165,7 +163,10 @@ func (s *source) read(ctx context.Context) (r reading, err error) {
 	if !r.hasContentOf(s.last) {
 		r.version++
 	}
-	s.last, s.before, s.after, s.askedAt = r, before, after, askedAt
+	s.last = r
+	s.before = before
+	s.after = after
+	s.askedAt = askedAt
 	return r, nil
 }
 
@@ -176,6 +177,7 @@ type summary struct {
 	name, state  string // HashiCorp Serf has no state
 	removals     int    // changes with the result of rpc.Client.Removed; 0 if the agent does not report it
 	keySwitched  string // a time, or empty
+	watchedSince string // a time, or empty
 	isUnanswered bool
 	suspects     map[string]string // never nil
 }
@@ -191,7 +193,7 @@ func (s *source) readSummary(ctx context.Context) (summary, error) {
 	return summary{
 		connection: s.connections, generation: stats["view"]["generation"], name: stats["agent"]["name"], removals: removals,
 		state: stats["view"]["state"], isUnanswered: score > 0, suspects: maps.Collect(maps.All(stats["suspects"])),
-		keySwitched: stats["view"]["key_switched"],
+		keySwitched: stats["view"]["key_switched"], watchedSince: stats["view"]["watched_since"],
 	}, err
 }
 
@@ -226,17 +228,25 @@ func (s *source) newReading(before summary, members []rpc.Member, after summary)
 	r.isRated = after.state != ""
 	r.view = serverlist.View{
 		Trusted: r.err == nil, Unanswered: after.isUnanswered, Self: after.name, Connection: after.connection,
-		Members: make([]serverlist.Member, len(members)),
+		Members: make([]serverlist.Member, 0, len(members)), WithoutTags: map[string]bool{},
 	}
 	r.view.KeySwitchedAt, _ = time.Parse(time.RFC3339, after.keySwitched) // zero if it is empty
-	for i, m := range members {
+	// If the watch has changed between the requests, members may still lack the departed ones.
+	if before.watchedSince == after.watchedSince {
+		r.view.WatchedSince, _ = time.Parse(time.RFC3339, after.watchedSince) // zero if it is empty
+	}
+	for _, m := range members {
+		if m.TagsUnknown {
+			r.view.WithoutTags[m.Name] = true
+			continue
+		}
 		ip, _ := netip.AddrFromSlice(m.Addr) // the rule ignores an invalid address
 		// The agent may report the failure between two requests. The check must not stop then.
 		isSuspect := before.suspects[m.Name] != "" || after.suspects[m.Name] != ""
-		r.view.Members[i] = serverlist.Member{
+		r.view.Members = append(r.view.Members, serverlist.Member{
 			Name: m.Name, Addr: netip.AddrPortFrom(ip.Unmap(), m.Port), Status: m.Status,
 			Suspect: isSuspect, Tags: m.Tags, Excluded: !s.selects(m.Tags),
-		}
+		})
 	}
 	r.isAwaited = isAwaited(r.view)
 	return r

@@ -56,47 +56,32 @@ func (h *Hosts) Valid() bool {
 
 // Update applies a view. Only a trusted view removes members.
 func (h *Hosts) Update(now time.Time, v View) (result Result) {
-	h.Ready, h.Self = h.Ready || v.Trusted, cmp.Or(v.Self, h.Self)
+	h.Ready = h.Ready || v.Trusted
+	h.Self = cmp.Or(v.Self, h.Self)
 	if h.Known == nil {
 		h.Known = map[string]host{}
 	}
-	objections := make(map[string]string, len(v.Members))
-	occupied := make(map[netip.AddrPort]bool, len(v.Members))
-	isAliveAt, isForced := make(map[netip.Addr]bool, len(v.Members)), map[string]bool{}
-	hasLeft := map[string]bool{}
+	index := indexOf(v)
 	for _, m := range v.Members {
-		occupied[m.Addr] = true
-		if m.isAlive() {
-			isAliveAt[m.Addr.Addr()] = true
-		} else if m.hasLeft() && !m.Excluded {
-			hasLeft[m.Name], isForced[m.Name] = true, m.WasForced
-		}
-		objections[m.Name] = objectionTo(m)
-		if objections[m.Name] == "" {
+		if objectionTo(m) == "" {
 			result.Changes = append(result.Changes, h.observe(now, v, m)...)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(h.Known)) {
 		known := h.Known[name]
-		objection, isInView := objections[name]
-		wasPruned := known.connection == v.Connection
-		// An agent without a snapshot forgets failed members when it restarts. That must not end
-		// alerts about a dead host, or take the name of a host that is only cut off.
-		isStillFailed := now.Sub(known.FailedAt) < ReserveAfter && !occupied[known.Addr]
-		// A failed member that leaves was forced to, and is not restarting.
-		hasFailed := !known.FailedAt.IsZero() || isForced[name]
-		mayRestart := !hasFailed && now.Sub(known.Seen) < membership.RestartWithin && !isAliveAt[known.Addr.Addr()]
-		mayBeForgotten := !v.Removed[name] && (isStillFailed || v.mayBeJoining(now, known.Seen))
-		mayReturn := !wasPruned && (mayRestart || mayBeForgotten)
-		if !isInView && !mayReturn {
-			objection = "it is no longer a member"
+		if v.WithoutTags[name] {
+			m := Member{Name: name, Addr: known.Addr, Status: "failed", Tags: known.Tags}
+			result.Changes = append(result.Changes, h.observe(now, v, m)...)
+			result.Listed = append(result.Listed, known.Server)
+			continue
 		}
-		if objection == "" || (mayRestart && hasLeft[name]) || !v.Trusted {
+		reason := index.reasonToRemove(now, known)
+		if reason == "" || !v.Trusted {
 			result.Listed = append(result.Listed, known.Server)
 			continue
 		}
 		delete(h.Known, name)
-		result.Changes = append(result.Changes, Change{known.Server, false, objection})
+		result.Changes = append(result.Changes, Change{known.Server, false, reason})
 	}
 	if len(result.Changes) == 0 && now.After(h.updatedAt) {
 		result.SteadyFor = h.steadyFor(now)
@@ -107,10 +92,12 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 
 // observe updates the host of m, and returns the change if there is one.
 func (h *Hosts) observe(now time.Time, v View, m Member) []Change {
-	old, reason := h.Known[m.Name], "it is a member"
+	old := h.Known[m.Name]
 	next := host{Server: Server{m.Name, m.Addr, m.Tags}, Seen: now, connection: v.Connection}
+	reason := "the member is alive"
 	if !m.isAlive() {
-		next.FailedAt, reason = cmp.Or(old.FailedAt, now), "it is a failed member"
+		reason = "the member has failed, and stays until it is pruned"
+		next.FailedAt = cmp.Or(old.FailedAt, now)
 		next.IsDoubted = !v.Trusted && (old.FailedAt.IsZero() || old.IsDoubted)
 	}
 	h.Known[m.Name] = next
@@ -118,6 +105,66 @@ func (h *Hosts) observe(now time.Time, v View, m Member) []Change {
 		return nil
 	}
 	return []Change{{next.Server, true, reason}}
+}
+
+// indexedView is a View whose members can be looked up.
+type indexedView struct {
+	View
+	byName    map[string]*Member
+	occupied  map[netip.AddrPort]bool // by a member in any status
+	isAliveAt map[netip.Addr]bool
+}
+
+func indexOf(v View) indexedView {
+	index := indexedView{
+		View:      v,
+		byName:    make(map[string]*Member, len(v.Members)),
+		occupied:  make(map[netip.AddrPort]bool, len(v.Members)),
+		isAliveAt: make(map[netip.Addr]bool, len(v.Members)),
+	}
+	for i, m := range v.Members {
+		index.byName[m.Name] = &v.Members[i]
+		index.occupied[m.Addr] = true
+		if m.isAlive() {
+			index.isAliveAt[m.Addr.Addr()] = true
+		}
+	}
+	return index
+}
+
+// reasonToRemove returns why a known host must go, or "" if it stays.
+func (v indexedView) reasonToRemove(now time.Time, known host) string {
+	m := v.byName[known.Name]
+	switch {
+	case m == nil:
+		return v.reasonForAbsence(now, known)
+	case v.isLockingOut(now, *m):
+		return reasonLockedOut
+	case m.hasLeft() && !m.Excluded && !m.WasForced && v.mayRestart(now, known):
+		// A rolling restart of the agents must not change the file.
+		return ""
+	}
+	return objectionTo(*m)
+}
+
+// reasonForAbsence is reasonToRemove for a host that is not among the members.
+func (v indexedView) reasonForAbsence(now time.Time, known host) string {
+	hasDisappeared := known.connection == v.Connection
+	isPruned := hasDisappeared || v.Removed[known.Name] || v.provesPrune(now, known.Name, known.Seen)
+	// If no agent has kept its list of members, that must not end the alerts about a dead host.
+	isStillFailed := now.Sub(known.FailedAt) < ReserveAfter && !v.occupied[known.Addr]
+	mayReturn := isStillFailed || v.mayRestart(now, known) || v.mayBeJoining(now, known.Seen)
+	if mayReturn && !isPruned {
+		return ""
+	}
+	return "it is no longer a member"
+}
+
+// mayRestart reports whether a host that is not alive may only be restarting its agent. A member
+// that leaves after a failure was forced to.
+func (v indexedView) mayRestart(now time.Time, known host) bool {
+	isRecent := now.Sub(known.Seen) < membership.RestartWithin
+	return known.FailedAt.IsZero() && isRecent && !v.isAliveAt[known.Addr.Addr()]
 }
 
 // objectionTo returns why m is not one of the hosts, or "".

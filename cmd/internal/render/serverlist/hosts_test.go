@@ -46,7 +46,9 @@ func TestHosts(t *testing.T) {
 			{view: "restarted b c", after: ReserveAfter, want: "b c"},
 		},
 		"last peers are removed":   {{view: "a,failed b,failed c,failed", want: "a b c"}, {view: "restarted -a -b", want: "c"}},
-		"leaves unseen to restart": {{view: "restarted b c -a", want: "a b c"}, {view: "restarted b c -a", after: membership.RestartWithin, want: "b c"}},
+		"leaves unseen to restart": {{view: "restarted a,left b c -a", want: "a b c"}},
+		"pruned unseen":            {{view: "restarted b c -a", want: "b c"}},
+		"being locked out":         {{view: "switched a,leaving b,leaving c -a", want: "b c"}},
 		"alone for good":           {{view: "restarted", after: ForgetAfter, want: ""}},
 	} {
 		var h Hosts

@@ -23,15 +23,21 @@
 //     server is a reserve. A reserve is normally not listed. But if the reserves that pass the
 //     check outnumber all other servers that work or are drained, their agents were probably
 //     stopped by mistake, and these reserves are listed.
+//     The log and the manual do not use the word "reserve".
+//   - A member that was locked out is no reserve, and neither is one that was pruned while the agent
+//     was down, because the agent may have missed a lock-out.
 //   - A service that loses its last server keeps its previous list, even if that address is reused.
+//     Only a lock-out can leave a list empty.
 //   - An agent that is cut off can take half a minute to report that, so the checks begin early, as
 //     soon as the agent's health_score is above 0. They do not while any announced server has
 //     failed its latest test, because a few lost packets would then remove servers that work.
+//   - A server that loses packets stays listed, because it still does most of its work. On a busy
+//     site, removing it would overload the others.
 //   - With -check=NAME=none, a failed member stays while the view is doubtful. HashiCorp Serf does
 //     not say whether its view is doubtful, so if the local agent is HashiCorp Serf, that exception
 //     never applies, and failed members are removed.
-//   - Hosts keeps a member that a restarted agent has forgotten until a day after its failure,
-//     unless the agent receives a forced leave for it.
+//   - If all agents have restarted without snapshots, or run HashiCorp Serf, none of them knows a
+//     member that had failed. Hosts keeps it until a day after its failure, unless it is pruned.
 package serverlist
 
 import (
@@ -39,9 +45,6 @@ import (
 	"net/netip"
 	"time"
 )
-
-// A server that loses packets stays listed, because it still does most of its work. On a busy site,
-// removing it overloads the other servers and delays even more requests.
 
 const (
 	// ReserveAfter is how long a server can be unannounced before it counts as retired.
@@ -72,16 +75,49 @@ type View struct {
 	// disappears during one connection was pruned. Otherwise the agent may never have known it.
 	Connection int
 	// Removed has the members that the agent knows to have left or been pruned, even if it never
-	// listed them. It says nothing about those in Members, which may have returned.
+	// listed them. Such a member that is leaving in Members is being pruned. The others in Members
+	// may have returned.
 	Removed map[string]bool
+	// WithoutTags has the failed members whose tags the agent does not know. They are not in
+	// Members, where they would seem to have given up their services.
+	WithoutTags map[string]bool
+	// WatchedSince is the time since which the agent, or the peers before it, have seen all
+	// departures. It is zero if the agent does not report one.
+	WatchedSince time.Time
 	// KeySwitchedAt is when the agent has locked out all members without its new key, or zero.
 	KeySwitchedAt time.Time
 }
 
-// isNearSwitch reports whether a pruned member that was last seen at the given time was locked out.
-// The switch prunes such members within seconds. A member that has only failed or left may be trusted.
-func (v View) isNearSwitch(seen time.Time) bool {
-	return !v.KeySwitchedAt.IsZero() && seen.Sub(v.KeySwitchedAt) < ForgetAfter
+// The reasons for removing a server for good.
+const (
+	reasonLockedOut    = "the member was locked out"
+	reasonPrunedUnseen = "the member was pruned while this command or its agent was not running"
+)
+
+// isNearSwitch reports whether a member that was pruned at the given time was locked out. The switch
+// prunes such members within seconds. A member that has only failed or left may be trusted.
+func (v View) isNearSwitch(prunedAt time.Time) bool {
+	return !v.KeySwitchedAt.IsZero() && prunedAt.Sub(v.KeySwitchedAt) < ForgetAfter
+}
+
+// isLockingOut reports whether m is being locked out. The agent lists it as leaving until it has
+// detected its failure, which takes long if most members are locked out together.
+func (v View) isLockingOut(now time.Time, m Member) bool {
+	return m.Status == "leaving" && v.Removed[m.Name] && v.isNearSwitch(now)
+}
+
+// provesPrune reports whether a member that is not in Members must have been pruned after it was
+// seen. The cluster has watched since before that time, so the agent would otherwise list the member
+// as failed or left.
+func (v View) provesPrune(now time.Time, name string, seen time.Time) bool {
+	if !v.Trusted || v.WatchedSince.IsZero() || v.WithoutTags[name] {
+		return false
+	}
+	if seen.After(now) {
+		// The host has booted with a clock in the past, so the watch seems older than it is.
+		return false
+	}
+	return seen.After(v.WatchedSince)
 }
 
 // Member is a member of a View.
