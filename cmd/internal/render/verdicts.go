@@ -13,11 +13,15 @@ import (
 
 // What the log says about a server. Only the first two claim that the file follows the rule.
 const (
-	isListed         = "is listed"
-	isNotListed      = "is not listed"
-	staysListed      = "stays listed for now"
-	wouldBeListed    = "would be listed"
-	wouldNotBeListed = "would not be listed"
+	isListed    = "is listed"
+	isNotListed = "is not listed"
+
+	staysAsLast      = "stays listed because no other server works; reason to remove it"
+	staysInRecovery  = "stays listed while the servers recover from an outage; reason to remove it"
+	staysUnwritten   = "stays listed because the file cannot be updated; reason to remove it"
+	isUnused         = "would be listed if the template used its service"
+	wouldBeListed    = "would be listed if the file could be updated"
+	wouldNotBeListed = "would not be listed if the file could be updated"
 )
 
 func phraseOfRule(listed bool) string {
@@ -73,10 +77,16 @@ func (v *verdicts) report(log *reporter, s *state, file, next *page, isStuck boo
 		switch {
 		case file != nil && !d.Listed && !isInFile, d.Listed && isInFile && addr == d.Addr:
 			phrase = phraseOfRule(d.Listed)
-		case !d.Listed && isInFile && (isInNext || isStuck):
-			phrase = staysListed
-		case d.Listed && (isStuck || isOmittedByNext):
-			phrase = wouldBeListed // or the template does not use the service
+		case !d.Listed && isInFile && isInNext && next.kept[key.list]:
+			phrase = staysAsLast
+		case !d.Listed && isInFile && isInNext:
+			phrase = staysInRecovery
+		case !d.Listed && isInFile && isStuck:
+			phrase = staysUnwritten
+		case d.Listed && isOmittedByNext:
+			phrase = isUnused
+		case d.Listed && isStuck:
+			phrase = wouldBeListed
 		case isStuck:
 			phrase = wouldNotBeListed
 		}

@@ -25,6 +25,8 @@ type List struct {
 	// last.
 	Last  []Server
 	Known map[string]*entry
+	// WasEmptied reports that Last is empty because its servers were locked out.
+	WasEmptied bool `json:",omitempty"`
 
 	listedAt time.Time // when the rule last listed any server
 	listed   []Server  // what it listed in the last update
@@ -79,6 +81,7 @@ func (l *List) Update(now time.Time, v View) Result {
 	} else {
 		l.Last = l.fallback(now)
 	}
+	l.WasEmptied = l.WasEmptied && len(l.Last) == 0
 	result.Samples = l.samples(result.Listed, v.Self)
 	result.Changes = l.changes(append(decisions, ignored...))
 	if l.isRepeated(now, previous, result) {
@@ -179,27 +182,55 @@ func (l *List) observe(now time.Time, v View) (ignored []Change) {
 		}
 		server, reason := l.observeMember(now, v, m)
 		if reason != "" {
-			delete(l.Known, m.Name)
+			l.remove(m.Name, reason)
 			ignored = append(ignored, Change{Server: server, Reason: reason})
 		}
 	}
 	for name, e := range l.Known { //order-free: the changes are sorted later
-		if status[name] == "" {
+		isAbsent := status[name] == ""
+		hasGoneUnseen := isAbsent && !e.Left && e.connection != v.Connection
+		if isAbsent {
 			l.observeAbsence(now, v, e)
 		}
+		var reason string
 		switch {
+		case isAbsent && e.Left && v.isNearSwitch(e.Seen):
+			// Its server passes the check, and as a reserve it could return at any time.
+			reason = reasonLockedOut
+		case hasGoneUnseen && v.provesPrune(now, name, e.Seen):
+			// It may have been locked out, and this agent would then have missed the switch.
+			reason = reasonPrunedUnseen
 		case status[name] != "alive" && occupied[e.Gossip]:
 			// A new host has got the address of a dead one. It might pass the check for another
 			// site.
-			delete(l.Known, name)
-			ignored = append(ignored, Change{Server: e.Server, Reason: "another member has its address"})
-		case status[name] == "" && e.Left && v.isNearSwitch(e.Seen):
-			// Its server passes the check, and as a reserve it could return at any time.
-			delete(l.Known, name)
-			ignored = append(ignored, Change{Server: e.Server, Reason: "the member was locked out"})
+			reason = "another member has its address"
+		default:
+			continue
 		}
+		l.remove(name, reason)
+		ignored = append(ignored, Change{Server: e.Server, Reason: reason})
 	}
 	return ignored
+}
+
+// remove deletes the entry of a server. If no other server works, the previous list is kept with
+// that server, unless it is or may be locked out.
+func (l *List) remove(name, reason string) {
+	delete(l.Known, name)
+	if reason != reasonLockedOut && reason != reasonPrunedUnseen {
+		return
+	}
+	isRemoved := func(s Server) bool { return s.Name == name }
+	rest := slices.DeleteFunc(slices.Clone(l.Last), isRemoved) // earlier results share l.Last
+	if len(rest) == 0 && reason == reasonPrunedUnseen {
+		return // the agent may only have joined another cluster by mistake
+	}
+	l.WasEmptied = l.WasEmptied || (len(rest) == 0 && len(l.Last) > 0)
+	l.Last = rest
+	l.listed = slices.DeleteFunc(slices.Clone(l.listed), isRemoved)
+	if len(l.listed) == 0 {
+		l.listed = nil // the awaited servers in Last are then the ones to keep
+	}
 }
 
 // observeMember updates the entry of m, or returns the reason why this server must have none.
@@ -211,6 +242,8 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 	switch {
 	case e == nil && !hasService:
 		return server, ""
+	case v.isLockingOut(now, m):
+		return server, reasonLockedOut
 	case !hasService:
 		return e.Server, "it no longer has the tag " + servicetag.Name(l.Service).PortKey()
 	case m.Excluded:
@@ -220,7 +253,7 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 		return server, fmt.Sprintf("its address or its tag %s=%q is invalid", key, m.Tags[key])
 	case e == nil && !isCurrent:
 		// The member may have failed long ago, and any host may have its address by now.
-		return server, doubtAbout(m) + ", and this command has no record of it being announced"
+		return server, doubtAbout(m) + ", and a server is added only when its agent announces it"
 	case e == nil:
 		e = new(entry)
 		l.Known[m.Name] = e
@@ -341,7 +374,7 @@ func (l *List) decide(now time.Time) (result Result, decisions []Change) {
 		switch {
 		case now.Sub(e.Needed) >= ForgetAfter:
 			delete(l.Known, d.Name)
-			decisions[i].Reason = "forgotten until it is announced again"
+			decisions[i].Reason = "it has been out of the list for 10 minutes, so it returns only when its agent announces it"
 		case e.wantsCheck() && !l.Unchecked:
 			result.Check = append(result.Check, e.Server)
 		}
@@ -380,12 +413,12 @@ func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, re
 	}
 	reason = e.doubt
 	if !e.Left {
-		reason = "it has not been announced for a day"
+		reason = "its agent has not announced it for a day"
 	}
 	if !useReserves {
-		return false, reason + ", so it is a reserve"
+		return false, reason
 	}
-	return true, reason + ", but such reserves outnumber the other servers, and " + e.verdict()
+	return true, reason + ", but most working servers have no agent, which is probably a mistake"
 }
 
 // changes returns the decisions that differ from those of the last call, sorted by name.
