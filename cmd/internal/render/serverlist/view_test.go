@@ -1,0 +1,84 @@
+package serverlist
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+// watched returns a view whose watch began at the given offset from start.
+func watched(text string, offset time.Duration) View {
+	v := parseView(text)
+	v.WatchedSince = start.Add(offset)
+	return v
+}
+
+// All rules have seen a, b and c at start, and then get one view after a restart of the agent.
+func TestAbsenceIsAPruneOnlyIfTheClusterHasWatched(t *testing.T) {
+	withoutTags := watched("restarted c", -time.Hour)
+	withoutTags.WithoutTags = map[string]bool{"a": true}
+	for name, tt := range map[string]struct {
+		view  View
+		after time.Duration
+		want  string
+	}{
+		"one was pruned":         {watched("restarted b c", -time.Hour), time.Minute, "b c"},
+		"most were locked out":   {watched("restarted c", -time.Hour), time.Minute, "c"},
+		"one has failed":         {watched("restarted a,failed b c", -time.Hour), time.Minute, "a b c"},
+		"all agents restarted":   {watched("restarted c", time.Second), time.Minute, "a b c"},
+		"the agent has no watch": {parseView("restarted c"), time.Minute, "a b c"},
+		"the view is doubtful":   {watched("restarted doubtful c", -time.Hour), time.Minute, "a b c"},
+		"the clock is behind":    {watched("restarted c", -time.Hour), -time.Minute, "a b c"},
+		"its tags are unknown":   {withoutTags, time.Minute, "a c"},
+	} {
+		for _, kind := range []string{"checked", "timed", "hosts"} {
+			r := rules[kind]()
+			r.Update(start, parseView("a b c"))
+			got := namesOf(r.Update(start.Add(tt.after), tt.view).Listed)
+			testutil.Want(t, name+", "+kind, strings.Join(got, " "), tt.want)
+		}
+	}
+}
+
+func TestHostWithoutTagsHasFailedAndKeepsItsTags(t *testing.T) {
+	var h Hosts
+	h.Update(start, parseView("a b"))
+	v := parseView("restarted b")
+	v.WithoutTags = map[string]bool{"a": true, "x": true}
+	listed := h.Update(start.Add(time.Hour), v).Listed
+	testutil.WantEqual(t, "hosts", namesOf(listed), []string{"a", "b"})
+	testutil.WantEqual(t, "tags", listed[0].Tags, tagsOf["up"])
+	testutil.WantEqual(t, "failed", slices.Collect(maps.Keys(h.Failed())), []string{"a"})
+}
+
+func TestLockedOutServerIsNeverKept(t *testing.T) {
+	for name, steps := range map[string][]step{
+		"most, before their removal": {{view: "switched a,leaving b,leaving c -a -b", want: "c"}},
+		"the others go down": {
+			{view: "switched b c", want: "b c"}, {view: "switched b,down c,down", want: "b c"},
+		},
+		"the only working server": {
+			{view: "a b,drained c,drained", want: "a"}, {view: "switched b,drained c,drained"},
+			{view: "away"}, {view: "restarted b c,drained", want: "b"},
+		},
+		"trusted agents stop": {{view: "switched a,leaving b,leaving c", want: "a b c"}},
+		"trusted agents crash": {
+			{view: "switched b c", want: "b c"}, {view: "switched b,failed c,failed", want: "b c"},
+		},
+		"a prune without a switch": {{view: "a,leaving b,leaving c -a -b", want: "a b c"}},
+	} {
+		t.Run(name, func(t *testing.T) { play(t, &List{Service: "http"}, steps) })
+	}
+}
+
+func TestRestartDoesNotDropServersThatWereSeenToGo(t *testing.T) {
+	l := &List{Service: "http"}
+	l.Update(start, watched("a b c", -time.Hour))
+	l.Update(start.Add(time.Second), watched("c", -time.Hour))
+	listed := restore(t, l).Update(start.Add(time.Minute), watched("c", -time.Hour)).Listed
+	testutil.WantEqual(t, "servers", namesOf(listed), []string{"a", "b", "c"})
+}
