@@ -8,9 +8,17 @@ import (
 )
 
 func TestFilterMatchesWholeValues(t *testing.T) {
+	s, err := newSource(Options{Tags: map[string]string{"env": "prod|canary"}})
+	testutil.Require(t, err)
+	for env, want := range map[string]bool{"prod": true, "canary": true, "prod-test": false, "old-canary": false, "": false} {
+		testutil.Want(t, env, s.selects(map[string]string{"env": env}), want)
+	}
+}
+
+func TestServerGoesWhenOnlyAPartOfItsTagMatches(t *testing.T) {
 	s := newSite(t)
 	s.options.Tags = map[string]string{"rack": "r|", "zone": "a|b"}
-	defer s.start()()
+	s.start()
 	s.awaitFile("out", "a b ")
 	s.b.hasAPI.Store(true) // with rack=r1
 	s.awaitFile("out", "a ")
