@@ -153,7 +153,7 @@ func TestRiskyTemplatesGetAWarning(t *testing.T) {
 
 func TestIPv6WithoutBracketsGetsAWarning(t *testing.T) {
 	for fields, want := range map[string]bool{"{{.Address}}:{{.Port}}": true, "[{{.Address}}]:{{.Port}}": false, "{{.HostPort}}": false} {
-		r := renderer{log: &reporter{w: io.Discard, problems: map[string]*problem{}}}
+		r := renderer{log: newReporter(printLines(io.Discard), 0)}
 		r.accept(fillText(t, `{{range service "http"}}`+fields+`;{{end}}`))
 		testutil.Want(t, fields, strings.Contains(r.log.summary(), "write .HostPort"), want)
 	}

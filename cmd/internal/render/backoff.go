@@ -5,12 +5,9 @@ import (
 	"time"
 )
 
-// A rejected load of HAProxy can harm the site, so "serf render" doubles the delay after each one,
-// but only on Linux and only with -pid-file. A change to the list still triggers one immediate
-// attempt.
-
 // rejectedLoad is the error of a load of HAProxy that has started no new process. Repeating it can
 // harm the site: if HAProxy cannot bind a port, its old process closes all ports for 2 s.
+// It is recognised only on Linux, and only with -pid-file.
 type rejectedLoad struct {
 	cause  error
 	before processes // HAProxy before the load

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -68,14 +67,14 @@ func (p *publisher) current() (c condition, isHung bool) {
 		return c, false
 	}
 	c.problem = fmt.Sprintf("cannot update %s: no progress for %v; this command was paused, or its disk or the template may be hung", p.file, p.timing.hung)
-	c.status, c.isKnown, c.isRejected = "["+levelErr+"] "+c.problem, true, false
+	c.status, c.isKnown, c.isRejected = "["+levelErr.String()+"] "+c.problem, true, false
 	return c, true
 }
 
 // serveStatus calls setStatus, which may be nil, with each new status, and logs it if the loop
 // hangs. It returns when ctx ends.
-func (p *publisher) serveStatus(ctx context.Context, setStatus func(string), w io.Writer) {
-	log := &reporter{w: w, remind: p.timing.remind, problems: map[string]*problem{}}
+func (p *publisher) serveStatus(ctx context.Context, setStatus func(string), lines lineLog) {
+	log := newReporter(lines, p.timing.remind)
 	for last := ""; ; {
 		untilHung := p.timing.hung - time.Since(p.latest.Load().at)
 		select {

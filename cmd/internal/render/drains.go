@@ -9,16 +9,15 @@ import (
 	"serf/cmd/internal/render/serverlist"
 )
 
-// A confirmed drain does not stop every new request. If a browser connects to nginx or HAProxy
-// before the reload but sends its request afterwards, the request is still routed using the old
-// list. If the drained server is refusing connections by then, the request goes to another server.
-
 // drainsMax limits the servers in a report, which must fit into one request with the longest names.
 // A further server is confirmed when the deploy of another has ended.
 const drainsMax = 5000
 
 // drains finds the servers in a deploy that the program no longer uses. A release waits for that
 // before it runs its script.
+//
+// A browser that has connected before the reload can still send a request to a drained server. If
+// that server refuses the connection, nginx and HAProxy try another one.
 type drains struct {
 	deploying []serverKey // in the latest view
 	// only has the name of the server for each service that has just one outside maintenance.

@@ -76,7 +76,7 @@ func TestTemplateThatHasTimedOutIsRetried(t *testing.T) {
 // A server can be drained and removed while a slow template is tried.
 func TestPageOfATrialIsNotWritten(t *testing.T) {
 	s := newSite(t)
-	r, err := newRenderer(t.Context(), s.options, s.timing)
+	r, err := newRenderer(t.Context(), s.options, s.timing, printLines(&s.log))
 	testutil.Require(t, err)
 	k := newKeeper(s.options, s.timing, r, reading{})
 	k.load()

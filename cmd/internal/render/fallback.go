@@ -10,22 +10,31 @@ import (
 // This file decides which text the file has after a failed reload. A rejected text would keep the
 // program from restarting. But a reload also fails for a typo in another site, or for a missing
 // sudo rule, and the old text would then keep dead servers. One reload of the old text tells these
-// causes apart. Without a pid file, the command may apply whatever it gets, so the old text is not
-// tried if only the servers have changed. A missing file is tried only on a process in a pid file.
+// causes apart. There are two exceptions:
+//
+//   - Without a pid file, the command may apply whatever it gets, so the old text is not tried if only
+//     the servers have changed.
+//   - A missing or empty file is tried only on a running process in a pid file.
 //
 // If the old text is rejected too, the new text is written back. But if "serf render" has started
 // with a template that was never loaded, the previous file first stays for up to two minutes,
 // because the load balancer may still be starting.
 
-// attempt makes the program load the latest text. It returns nil only if that text was loaded.
-func (r *reloader) attempt(ctx context.Context) error {
+// attempt makes the program load the latest text, and returns that text if it got so far. The error
+// is nil only if the text was loaded.
+func (r *reloader) attempt(ctx context.Context) (*content, error) {
 	if err := r.awaitProgram(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	offered, err := r.file.offer()
 	if err != nil {
-		return err
+		return nil, err
 	}
+	return offered, r.tryText(ctx, offered)
+}
+
+// tryText reloads the text that was offered, and decides what the file has afterwards.
+func (r *reloader) tryText(ctx context.Context, offered *content) error {
 	failure := r.reload(ctx)
 	if failure == nil {
 		r.bootsUntil = time.Time{}
@@ -54,8 +63,8 @@ func (r *reloader) restore(ctx context.Context, offered *content, failure error)
 	if known == causeOther || (known == causeUnknown && ctx.Err() != nil) {
 		return false, nil
 	}
-	// A script would remove all servers, and a program that starts just now would lack its file.
-	if p, _ := lookAt(r.pidFile); known == causeUnknown && p.pid == 0 && r.file.wasMissing() {
+	if known == causeUnknown && r.file.wasMissing() && !r.isRunning() {
+		// A script would remove all servers, and a program that starts just now would lack its file.
 		return false, nil
 	}
 	if isWithdrawn, err := r.file.withdraw(offered); !isWithdrawn {
@@ -64,6 +73,12 @@ func (r *reloader) restore(ctx context.Context, offered *content, failure error)
 	r.forgetLateLoads()
 	// The cause is proved only once, because each reload leaves old workers running.
 	return known == causeText || r.blameText(ctx, failure), nil
+}
+
+// isRunning reports whether there is a pid file, and its process is running.
+func (r *reloader) isRunning() bool {
+	p, _ := lookAt(r.pidFile) // the reload has reported its error
+	return p.pid != 0
 }
 
 // blameText reloads the good text after failure, and reports whether that text must stay.
@@ -93,7 +108,9 @@ var waitReasons = map[cause]string{
 // retry.
 func (r *reloader) awaitProgram(ctx context.Context) error {
 	known := r.file.knownCause()
-	if reason := waitReasons[known]; reason != "" && time.Now().Before(r.bootsUntil) && r.file.mayReloadGood() {
+	reason := waitReasons[known]
+	mayBeStarting := reason != "" && time.Now().Before(r.bootsUntil)
+	if mayBeStarting && !r.file.isGoodOutdated() {
 		err := r.reload(ctx)
 		r.forgetLateLoads()
 		if err != nil {

@@ -60,6 +60,111 @@ func TestCommandNeverGetsAnOldOrMissingList(t *testing.T) {
 	testutil.Want(t, "reloads of the old list", s.runsOf("a b c "), before)
 }
 
+// Neither a restart nor an edit that has changed nothing makes the old list worth a try.
+func TestCommandGetsNoOldListAfterARestartOrAComment(t *testing.T) {
+	s := newSite(t)
+	s.setReload(picky)
+	stop := s.start()
+	s.awaitLog("reloaded")
+	s.edit(nodes + "{{/* a comment */}}")
+	s.awaitStored(digest([]byte(nodes + "{{/* a comment */}}")))
+	testutil.WriteFile(t, s.path("stopped"), "")
+	s.a.isDrained.Store(true)
+	s.awaitRuns("b c ", 3)
+	stop()
+	testutil.Want(t, "reloads of the first list", s.runsOf("a b c "), 1)
+
+	before := s.runsOf("b c ")
+	s.b.isDrained.Store(true)
+	s.start()
+	s.awaitRuns("c ", 3)
+	testutil.Want(t, "reloads of the second list", s.runsOf("b c "), before)
+}
+
+// awaitStored waits until the stored state contains text.
+func (s *site) awaitStored(text string) {
+	s.t.Helper()
+	testutil.Eventually(s.t, "the state has "+text, func() bool {
+		stored, _ := os.ReadFile(statePath(s.options.Out))
+		return strings.Contains(string(stored), text)
+	})
+}
+
+// Caddy has no pid file, and cannot restart with a file that it rejects. In each case, the typo comes
+// with other servers than the last file had.
+func TestTypoIsWithdrawnWithoutAPIDFile(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*site, *mockValues)
+		want   string
+	}{
+		"first template": {func(s *site, _ *mockValues) {
+			testutil.Require(s.t, os.Remove(statePath(s.options.Out)))
+			testutil.WriteFile(s.t, s.options.Out, "by hand")
+			testutil.WriteFile(s.t, s.options.Template, withValue+"typo")
+		}, "by hand"},
+		"second application": {func(s *site, _ *mockValues) {
+			s.b.hasAPI.Store(true)
+			s.options.Checks = append(s.options.Checks, "api=none")
+			testutil.WriteFile(s.t, s.options.Template, withValue+`{{range service "api"}}typo{{end}}`)
+		}, "a b c on"},
+		"edit with a drain": {func(s *site, _ *mockValues) {
+			s.a.isDrained.Store(true)
+			testutil.WriteFile(s.t, s.options.Template, withValue+"typo")
+		}, "a b c on"},
+		"value with a drain": {func(s *site, values *mockValues) {
+			s.a.isDrained.Store(true)
+			values.set(s.t, "x=typo")
+		}, "b c on"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, values := newValuesSite(t, withValue)
+			s.setReload(picky)
+			values.set(t, "x=on")
+			stop := s.start()
+			s.awaitLog("reloaded")
+			stop()
+			tt.change(s, values)
+			s.timing.backoffMin = time.Hour
+			stop = s.start()
+			s.awaitLog(isRestored)
+			s.awaitFile("out", tt.want)
+			stop()
+
+			// After a reboot with another list, no retry shows the typo to the starting program.
+			testutil.WriteFile(t, s.path("stopped"), "")
+			testutil.WriteFile(t, s.path("runs"), "")
+			s.c.isDrained.Store(true)
+			s.timing.backoffMin = moment
+			stop = s.start()
+			testutil.Eventually(t, "three reloads", func() bool {
+				runs, _ := os.ReadFile(s.path("runs"))
+				return strings.Count(string(runs), "\n") >= 3
+			})
+			stop()
+			runs, _ := os.ReadFile(s.path("runs"))
+			testutil.Want(t, "the typo is in "+string(runs), strings.Contains(string(runs), "typo"), false)
+		})
+	}
+}
+
+// On a new host, the program starts later than this command, and needs the file in order to start.
+func TestFirstFileStaysUntilTheProgramStarts(t *testing.T) {
+	for name, isEmpty := range map[string]bool{"missing": false, "empty": true} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.options.PIDFile = s.path("pid")
+			s.setReload(picky)
+			testutil.WriteFile(t, s.path("stopped"), "")
+			if isEmpty {
+				testutil.WriteFile(t, s.options.Out, "")
+			}
+			s.start()
+			s.awaitRuns("a b c ", 3)
+			testutil.Want(t, "reloads without a list", s.runsOf(""), 0)
+		})
+	}
+}
+
 func TestRejectedTextIsWithdrawnAndConfirmsNoDrain(t *testing.T) {
 	s, awaitList := newListedSite(t)
 	s.rejectTypo()
@@ -208,10 +313,7 @@ func TestUntriedTemplateWaitsForTheProgramAfterABoot(t *testing.T) {
 	s := newSite(t)
 	s.setReload(picky)
 	stop := s.start()
-	testutil.Eventually(t, "the stored digest", func() bool {
-		stored, _ := os.ReadFile(statePath(s.options.Out))
-		return strings.Contains(string(stored), `"Loaded"`)
-	})
+	s.awaitStored(`"Loaded"`)
 	stop()
 	testutil.WriteFile(t, s.options.Template, nodes+"typo")
 	testutil.WriteFile(t, s.path("stopped"), "")

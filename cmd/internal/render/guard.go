@@ -9,12 +9,6 @@ import (
 	"text/template/parse"
 )
 
-// "serf render" uses text/template because users know that language. The package calls methods by
-// name, so the linker must keep all exported methods, which makes the binary larger. For an idle
-// agent, the cost is mostly file-backed pages that the kernel can drop. The package cannot
-// interrupt a running template, so "serf render" inserts a limit check into every loop and every
-// template call.
-
 const (
 	// depthMax limits nested calls of templates. A template may recurse over 5,000 servers.
 	depthMax = 10_000
@@ -23,7 +17,8 @@ const (
 )
 
 // guard limits the time and memory of one execution. Package template has no such limits, so
-// addGuards puts calls of the guard into each loop and each template.
+// addGuards puts calls of the guard into each loop and each template. The package is used anyway,
+// because users know its language.
 //
 // A guard that stops an execution makes its loops break and its templates return. An error would
 // take minutes to pass through thousands of nested loops.

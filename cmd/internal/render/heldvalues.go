@@ -1,158 +1,292 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"serf/agent/rpc"
 )
 
 // This file keeps the last values that worked. A value can fail in the template, or in the program
 // that loads the file. Its default may be a former primary, and waiting for a correction would keep
-// dead servers in the file.
+// dead servers in the file. So the template gets the values that have worked, and the later changes
+// that have not failed. valueset.go handles failures of the template.
 
-// heldValues are the changes that the template does not get.
-type heldValues struct {
-	groups []heldGroup
-	// failsAnyway reports that the values that had worked have failed too.
-	failsAnyway bool
-	retryAt     time.Time
-	delay       time.Duration
+// fallbacksMax is how many earlier changes of a name are kept in case the latest one fails. More than
+// one are pending only if a value is set repeatedly during one reload.
+const fallbacksMax = 3
+
+// pendingChange is a change of values that the program has not loaded. Its names get through
+// together or not at all, because a host must not get the port of another change.
+type pendingChange struct {
+	// Texts has "" for a deletion. It is never modified, because executions read it concurrently.
+	Texts map[string]string
+	// Failures counts the reloads that have failed with this change.
+	Failures int `json:",omitempty"`
+
+	// retryAt is zero unless the change is held, which keeps it from the template.
+	retryAt time.Time
 }
 
-// heldGroup has the values of one change that has failed. A host must not get through without its port.
-type heldGroup struct {
-	texts map[string]string
-	cause error
-}
+func (c *pendingChange) isHeld() bool { return !c.retryAt.IsZero() }
 
-// apply returns latest with the texts of worked for the held names. It first releases the groups in
-// which a value has been corrected.
-func (h *heldValues) apply(latest, worked map[string]string) map[string]string {
-	h.groups = slices.DeleteFunc(h.groups, func(g heldGroup) bool {
-		return slices.ContainsFunc(slices.Collect(maps.Keys(g.texts)), func(name string) bool { return latest[name] != g.texts[name] })
-	})
-	texts := maps.Clone(latest)
-	for _, g := range h.groups {
-		for name := range g.texts {
-			texts[name] = worked[name]
+// overlaps reports whether c changes one of the names in texts.
+func (c *pendingChange) overlaps(texts map[string]string) bool {
+	for name := range texts {
+		if _, isChanged := c.Texts[name]; isChanged {
+			return true
 		}
+	}
+	return false
+}
+
+// isHopeless reports whether c has failed, or would fail for one of the names in texts.
+func (c *pendingChange) isHopeless(texts map[string]string) bool {
+	for name := range texts {
+		if isUnprintable(c.Texts[name]) {
+			return true
+		}
+	}
+	return c.Failures > 0
+}
+
+// valueHistory has the values as a sequence of changes. It is a part of the stored state: after a
+// reboot, a value that was rejected would otherwise keep the program from starting.
+type valueHistory struct {
+	// Worked are the values of the last text that the program has loaded. On a new host, they are
+	// the first ones that the agent has sent. They are nil before that. The map is never modified.
+	Worked map[string]string `json:",omitzero"`
+	// Pending are the later changes, oldest first. Applied to Worked, they give the agent's values.
+	// A change that shares a name with an earlier one has all names of that one.
+	Pending []*pendingChange `json:",omitempty"`
+}
+
+// latest returns the values of the agent, as far as they were observed.
+func (h *valueHistory) latest() map[string]string { return valueSet{h.Worked, h.Pending}.texts() }
+
+// offered returns the input of the template.
+func (h *valueHistory) offered() valueSet {
+	return valueSet{h.Worked, slices.DeleteFunc(slices.Clone(h.Pending), (*pendingChange).isHeld)}
+}
+
+// observe takes the agent's values, and reports whether any text is new.
+func (h *valueHistory) observe(values map[string]rpc.ValueChange) bool {
+	isFirst := h.Worked == nil
+	if isFirst {
+		h.Worked = firstTexts(values)
+	}
+	known := h.latest()
+	changes := groupByStamp(values, known)
+	for _, texts := range changes {
+		for name := range texts {
+			// Two writes can fall between two polls. If the second one fails, other hosts keep the first.
+			if previous := values[name].Previous; previous != "" && previous != known[name] && isAlone(values, name) {
+				h.add(map[string]string{name: previous})
+			}
+		}
+		h.add(texts)
+	}
+	return isFirst || len(changes) > 0
+}
+
+// firstTexts returns what counts as having worked on a new host. For a text that cannot be printed,
+// that is the previous one, which the other hosts keep.
+func firstTexts(values map[string]rpc.ValueChange) map[string]string {
+	texts := map[string]string{}
+	for name, v := range values {
+		text := v.Value
+		// Without a time, an empty Previous does not prove that the name was not set.
+		hasHistory := v.Time != 0
+		if isUnprintable(text) && hasHistory && isAlone(values, name) {
+			text = v.Previous
+		}
+		setText(texts, name, text)
 	}
 	return texts
 }
 
-// replaceBad handles the error of a value that cannot be printed, and reports whether input has
-// changed. The value gets the text that has worked, and so do the other names of its change.
-//
-// A new host uses the value's previous text, which the other hosts keep. The previous texts of the
-// other names may be much older, so it has no remedy for a change of several names.
-func (h *heldValues) replaceBad(input *lists, err error) bool {
-	bad, isBad := errors.AsType[badValue](err)
-	l, g := (*input)[valuesKey], heldGroup{map[string]string{}, err}
-	if !isBad || h.has(bad.name) {
-		return false
-	}
-	change, texts := l.changes[bad.name], maps.Clone(l.values)
-	for name, c := range l.changes {
-		if name != bad.name && c.Stamp == change.Stamp && c.Stamp != 0 && l.worked[name] != texts[name] {
-			g.texts[name], texts[name] = texts[name], l.worked[name]
+// isAlone reports whether the latest change of a name has set no other name. Only then is its
+// previous text usable: a name that was set to the same text again keeps a much older one.
+func isAlone(values map[string]rpc.ValueChange, name string) bool {
+	for other, v := range values {
+		if other != name && v.Stamp == values[name].Stamp {
+			return false
 		}
 	}
-	if l.worked == nil && len(g.texts) > 0 {
-		return false
-	}
-	text := l.worked[bad.name]
-	if l.worked == nil || (text != "" && !isPrintable(text)) { // the template has not asked for it before
-		text = change.Previous
-	}
-	g.texts[bad.name], texts[bad.name] = texts[bad.name], text
-	l.values, h.groups, *input = texts, append(h.groups, g), maps.Clone(*input)
-	(*input)[valuesKey] = l
 	return true
 }
 
-func (h *heldValues) has(name string) bool {
-	return slices.ContainsFunc(h.groups, func(g heldGroup) bool { _, isHeld := g.texts[name]; return isHeld })
-}
-
-// problem returns the warning about the held values, or nil.
-func (h *heldValues) problem() error {
-	var parts []string
-	for _, g := range h.groups {
-		var changes []string
-		for _, name := range slices.Sorted(maps.Keys(g.texts)) {
-			changes = append(changes, fmt.Sprintf("%s=%q", name, g.texts[name]))
+// groupByStamp returns the texts that differ from known, with one map for each write, oldest first.
+func groupByStamp(values map[string]rpc.ValueChange, known map[string]string) (changes []map[string]string) {
+	var names []string
+	for name, v := range values {
+		if v.Value != known[name] {
+			names = append(names, name)
 		}
-		parts = append(parts, fmt.Sprintf("%s (%v)", strings.Join(changes, ", "), g.cause))
 	}
-	if parts == nil {
-		return nil
+	for name := range known {
+		if _, isListed := values[name]; !isListed { // the agent lists only recent deletions
+			names = append(names, name)
+		}
 	}
-	return errors.New("the file keeps the last values that worked, instead of " + strings.Join(parts, " and "))
+	slices.SortFunc(names, func(a, b string) int {
+		return cmp.Or(cmp.Compare(values[a].Stamp, values[b].Stamp), strings.Compare(a, b))
+	})
+	lastStamp := int64(0)
+	for _, name := range names {
+		v := values[name]
+		if v.Stamp == 0 || v.Stamp != lastStamp { // 0 means that the stamp is unknown
+			changes = append(changes, map[string]string{})
+		}
+		changes[len(changes)-1][name] = v.Value
+		lastStamp = v.Stamp
+	}
+	return changes
 }
 
-// holdValues handles a failure with the values in tried, and reports whether any of them are new.
-func (k *keeper) holdValues(tried map[string]string, cause error) bool {
-	h, groups := &k.values.held, map[int64]map[string]string{} // by change
-	if k.state.Worked == nil {
-		return false
+// add appends a change. If it corrects a part of a pending one, it includes the rest of that.
+func (h *valueHistory) add(texts map[string]string) {
+	added := &pendingChange{Texts: map[string]string{}}
+	for _, c := range h.Pending {
+		if c.overlaps(texts) {
+			maps.Copy(added.Texts, c.Texts)
+		}
 	}
-	isNew := false
-	for name, text := range tried {
-		isNew = isNew || text != k.state.Worked[name]
-		if text != k.state.Worked[name] && !h.has(name) {
-			stamp := k.valueChanges[name].Stamp
-			if groups[stamp] == nil {
-				groups[stamp] = map[string]string{}
+	maps.Copy(added.Texts, texts)
+
+	kept := []*pendingChange{added}
+	fallbacks := 0
+	for _, c := range slices.Backward(h.Pending) {
+		switch {
+		case !c.overlaps(added.Texts):
+			kept = append(kept, c)
+		case fallbacks < fallbacksMax && !c.isHopeless(texts):
+			kept = append(kept, c)
+			fallbacks++
+		}
+	}
+	slices.Reverse(kept)
+	h.Pending = kept
+}
+
+// confirm takes the changes in a text that the program has loaded, and reports whether that is news.
+func (h *valueHistory) confirm(loaded []*pendingChange) (isNew bool) {
+	for _, c := range loaded {
+		i := slices.Index(h.Pending, c)
+		if i < 0 {
+			continue // it was confirmed or replaced before
+		}
+		// The template has not asked for a text that it cannot print. If it does so later, it needs
+		// the text before that one.
+		worked := maps.Clone(h.Worked)
+		var unproven []*pendingChange
+		for _, name := range slices.Sorted(maps.Keys(c.Texts)) {
+			if isUnprintable(c.Texts[name]) {
+				unproven = append(unproven, &pendingChange{Texts: map[string]string{name: c.Texts[name]}})
+			} else {
+				setText(worked, name, c.Texts[name])
 			}
-			groups[stamp][name] = text
 		}
-	}
-	h.failsAnyway = h.failsAnyway || !isNew
-	for _, stamp := range slices.Sorted(maps.Keys(groups)) {
-		h.groups = append(h.groups, heldGroup{groups[stamp], cause})
-	}
-	if len(groups) > 0 {
-		k.isOutdated = true
-		h.delay = min(max(2*h.delay, k.timing.remind/2), k.timing.rejectedMax)
-		h.retryAt = time.Now().Add(h.delay)
+		if len(c.Texts) == 1 && len(unproven) == 1 {
+			continue // nothing would change
+		}
+		isReplaced := func(earlier *pendingChange) bool { return earlier.overlaps(c.Texts) }
+		earlier := slices.DeleteFunc(slices.Clone(h.Pending[:i]), isReplaced)
+		h.Pending = slices.Concat(earlier, unproven, h.Pending[i+1:])
+		h.Worked = worked
+		isNew = true
 	}
 	return isNew
 }
 
-// holdAfterExecution is holdValues for an error of the template.
-func (k *keeper) holdAfterExecution(e execution) bool {
-	failure, usesValues := errors.AsType[*valuesFailure](e.err)
-	return usesValues && k.holdValues(failure.tried, failure.error)
-}
-
-// noteWorkingValues stores the values of a file that is in use, and gives held ones another try: a
-// name may resolve by now.
-func (k *keeper) noteWorkingValues(now time.Time) {
-	h, p := &k.values.held, k.output.current
-	isLoaded := k.options.Reload == "" || k.drains.loaded == k.reloader.latest.Load()
-	if p == nil || !isLoaded || k.state.Values == nil {
-		return
-	}
-	if texts := p.input[valuesKey].values; texts != nil && (k.state.Worked == nil || !maps.Equal(texts, k.state.Worked)) {
-		k.state.Worked, k.isUnsaved = texts, true
-		if k.err != nil { // it may have failed before any value had worked
-			k.executor.last = execution{}
+// hold takes the changes that may have made a reload fail, and reports whether it holds any of them.
+// isProven reports that the program has loaded the previous file instead.
+func (h *valueHistory) hold(now time.Time, t timing, suspects []*pendingChange, isProven bool) (isNew bool) {
+	for _, c := range suspects {
+		// A program that is stopped proves nothing, but could not start with a text that it has rejected.
+		isAtFault := isProven || c.Failures > 0
+		if isAtFault && !c.isHeld() && slices.Contains(h.Pending, c) {
+			c.Failures++
+			c.retryAt = now.Add(retryDelay(t, c.Failures))
+			isNew = true
 		}
 	}
-	if len(h.groups) > 0 {
-		k.log.set("held values", levelWarn, h.problem())
+	return isNew
+}
+
+// retryDelay returns how long a change is held. The first retry is quick, because the failure may
+// have been that of another change in the same text, or of a script.
+func retryDelay(t timing, failures int) time.Duration {
+	if failures == 1 {
+		return t.backoffMin
 	}
-	switch {
-	case k.page != p:
-	case len(h.groups) == 0 && maps.Equal(p.offered, k.state.Values):
-		*h = heldValues{}
-		k.log.set("held values", levelWarn, nil)
-	case h.failsAnyway:
-		*h, k.isOutdated = heldValues{}, true
-	case len(h.groups) > 0 && !now.Before(h.retryAt):
-		h.groups, h.retryAt, k.isOutdated = h.groups[1:], now.Add(h.delay), true
+	delay := t.heldMin
+	for i := 2; i < failures && delay < t.rejectedMax; i++ {
+		delay *= 2
 	}
+	return min(delay, t.rejectedMax)
+}
+
+// holdStored holds the changes that have failed before a restart. It gives the program time to
+// start, because the file has the rejected text during a retry.
+func (h *valueHistory) holdStored(now time.Time, t timing) {
+	for _, c := range h.Pending {
+		if c.Failures > 0 {
+			c.retryAt = now.Add(t.boot)
+		}
+	}
+}
+
+// retryOne releases the held change that has been due longest, and reports whether there is one.
+func (h *valueHistory) retryOne(now time.Time) bool {
+	isWaiting := func(c *pendingChange) bool { return !c.isHeld() || now.Before(c.retryAt) }
+	due := slices.DeleteFunc(slices.Clone(h.Pending), isWaiting)
+	if len(due) == 0 {
+		return false
+	}
+	first := slices.MinFunc(due, func(a, b *pendingChange) int { return a.retryAt.Compare(b.retryAt) })
+	first.retryAt = time.Time{}
+	return true
+}
+
+// retryAll releases all held changes. An edited template may work only with them.
+func (h *valueHistory) retryAll() {
+	for _, c := range h.Pending {
+		c.retryAt = time.Time{}
+	}
+}
+
+// problem returns the warning about the changes that have made a reload fail, or nil.
+func (h *valueHistory) problem() error {
+	var failed []string
+	for _, c := range h.Pending {
+		if c.Failures > 0 {
+			failed = append(failed, describeTexts(c.Texts))
+		}
+	}
+	if failed == nil {
+		return nil
+	}
+	return errors.New(keepsLastValues + "the reload failed with " + strings.Join(failed, " and with "))
+}
+
+// keepsLastValues begins each warning about values that are not in the file.
+const keepsLastValues = "the file keeps the last values that worked, because "
+
+// describeTexts returns a change as the log shows it.
+func describeTexts(texts map[string]string) string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		if texts[name] == "" {
+			parts = append(parts, name+" deleted")
+		} else {
+			parts = append(parts, fmt.Sprintf("%s=%q", name, texts[name]))
+		}
+	}
+	return strings.Join(parts, ", ")
 }

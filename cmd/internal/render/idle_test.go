@@ -23,7 +23,7 @@ func newSteppedKeeper(t *testing.T) *steppedKeeper {
 	s := newSite(t)
 	s.options.Checks, s.timing = []string{"http=none"}, defaultTiming
 	testutil.WriteFile(t, s.options.Template, nodes+`{{range members}}{{.Node}} {{end}}`)
-	r, err := newRenderer(t.Context(), s.options, s.timing)
+	r, err := newRenderer(t.Context(), s.options, s.timing, printLines(&s.log))
 	testutil.Require(t, err)
 	k := newKeeper(s.options, s.timing, r, reading{})
 	k.statePath = statePath(s.options.Out)

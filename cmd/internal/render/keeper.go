@@ -46,6 +46,8 @@ type keeper struct {
 	isUnsaved  bool
 	savedAt    time.Time
 	steppedAt  time.Time // when the last step began
+	// triedRequest is the number of the last reload that has ended, with or without success.
+	triedRequest uint64
 }
 
 func newKeeper(o Options, t timing, r *renderer, first reading) *keeper {
@@ -74,7 +76,7 @@ func (k *keeper) run(ctx context.Context, s *source) error {
 	o := k.options
 	group.Go(func() { s.follow(ctx, k.timing, k.readings) })
 	group.Go(func() { followEdits(ctx, o.Reread, o.Template, k.checks, k.timing.templateTimeout, k.edits) })
-	group.Go(func() { k.publisher.serveStatus(ctx, o.Status, o.Stderr) })
+	group.Go(func() { k.publisher.serveStatus(ctx, o.Status, k.log.lines) })
 	group.Go(func() { k.publisher.serveAgent(ctx, o.Connect) })
 	if o.Reload != "" {
 		reapOrphans()
@@ -111,11 +113,13 @@ func (k *keeper) load() {
 	if err := k.state.load(path); err != nil {
 		k.log.printf(levelWarn, "ignoring the stored servers in %s: %v", path, err)
 	}
+	k.state.holdStored(time.Now(), k.timing)
+	k.log.set("held values", levelWarn, k.state.valueHistory.problem())
 	k.output.rights = k.state.Rights
 	out, err := os.Stat(k.options.Out)
 	k.hadFile = err == nil && out.Size() > 0
 	if k.options.Reload != "" {
-		k.output.file.open(k.state, k.layout.source)
+		k.output.file.open(k.state, k.layout.digest)
 	}
 }
 
@@ -146,7 +150,7 @@ func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 			k.acceptValues(r)
 		case e := <-k.executor.results:
 			k.executor.accept(e)
-			if e.layout == k.layout && !k.holdAfterExecution(e) {
+			if e.layout == k.layout {
 				k.accept(e.page, e.err)
 			}
 		case e := <-k.edits:
@@ -209,7 +213,7 @@ func (k *keeper) judgeCandidate(e execution) {
 	}
 	k.isOutdated = true
 	if _, isEarly := errors.AsType[unknownList](e.err); isEarly {
-		k.log.set("template", levelWarn, wrap(e.err, previousTemplateStays+" until the servers for the new one are known"))
+		k.log.set("template", levelWarn, wrap(e.err, previousTemplateStays+" until the servers and values for the new one are known"))
 		return
 	}
 	k.candidate = nil
@@ -218,7 +222,10 @@ func (k *keeper) judgeCandidate(e execution) {
 		k.log.printf(levelInfo, "reread the template %s", k.options.Template)
 		k.adopt(e.layout)
 		// The page of the trial may have a server that has been removed since it began.
-		k.page, k.err, k.output.current, k.values.held = nil, nil, nil, heldValues{}
+		k.page = nil
+		k.err = nil
+		k.output.current = nil
+		k.state.retryAll()
 		// The program may be stopped by now, and need the new text in order to start.
 		k.output.file.forgetCause()
 	}
@@ -229,19 +236,25 @@ func (k *keeper) reportReload(r reloadResult) {
 	if r.err == nil {
 		k.drains.loaded = r.request
 	}
-	if p := k.output.current; r.err != nil && p != nil && k.reloader.isLatest(r) && k.output.file.knownCause() == causeText {
-		k.holdValues(p.values, errors.New("the reload failed"))
-	}
-	if rejected := k.output.file.rejection(k.layout.source); !reflect.DeepEqual(rejected, k.state.Rejected) {
+	k.triedRequest = max(k.triedRequest, r.request) // a report about an attempt in progress has 0
+	k.judgeValues(r)
+	if rejected := k.output.file.rejection(k.layout.digest); !reflect.DeepEqual(rejected, k.state.Rejected) {
 		k.state.Rejected, k.isUnsaved = rejected, true
 	}
 	// After another write, the program does not have the list that the log has shown last.
 	if r.err == nil && k.reloader.isLatest(r) {
 		k.log.printf(levelInfo, "reloaded")
-		// After an edit, the file has the text of the previous template until the next write.
-		if loaded := digest([]byte(k.layout.source)); k.output.current != nil && loaded != k.state.Loaded {
-			k.state.Loaded, k.isUnsaved = loaded, true
-		}
+	}
+}
+
+// noteLoadedTemplate stores the template of the text that the program uses. An edit that does not
+// change the text needs no reload.
+func (k *keeper) noteLoadedTemplate() {
+	inFile := k.output.current
+	isLoaded := k.options.Reload != "" && k.drains.loaded == k.reloader.latest.Load()
+	if isLoaded && inFile != nil && inFile.template != k.state.Loaded {
+		k.state.Loaded = inFile.template
+		k.isUnsaved = true
 	}
 }
 
@@ -276,7 +289,8 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 		k.write(time.Now())
 		k.reportVerdicts()
 	}
-	k.noteWorkingValues(now)
+	k.noteLoadedTemplate()
+	k.settleValues(now)
 	k.log.repeat(now)
 	if k.hasStarted || isChecking { // "systemctl start" returns with the first status
 		k.publisher.publish(k.condition())
@@ -295,9 +309,6 @@ func (k *keeper) applyRule(ctx context.Context, now time.Time) {
 		k.executor.last = execution{}
 	}
 	k.checker.follow(ctx, d.targets)
-	if k.state.Values != nil {
-		d.input[valuesKey] = list{values: k.values.held.apply(k.state.Values, k.state.Worked), changes: k.valueChanges, worked: k.state.Worked}
-	}
 	k.verdicts.add(d.changes)
 	k.drains.observe(k.reading.view, k.checks)
 	k.input, k.isUnsaved = d.input, k.isUnsaved || len(d.changes) > 0
@@ -358,7 +369,11 @@ func (k *keeper) write(now time.Time) {
 	changed := false
 	if k.page != nil {
 		isNew := k.output.rights == nil
+		previous := k.output.delivered
 		changed = k.output.update(now, k.page)
+		if k.output.delivered != previous {
+			k.logValues(previous, k.output.delivered)
+		}
 		k.followRights(isNew && changed && !k.hadFile)
 	}
 	k.log.set("text", levelErr, wrap(k.err, "cannot update %s", k.options.Out))

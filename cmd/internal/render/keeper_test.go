@@ -241,7 +241,7 @@ func TestSinglePrintNeedsATrustedView(t *testing.T) {
 func stepWithoutReadings(t *testing.T, interval time.Duration) *site {
 	s := newSite(t)
 	s.timing.viewAge, s.timing.remind = time.Minute, 2*time.Hour
-	r, err := newRenderer(t.Context(), s.options, s.timing)
+	r, err := newRenderer(t.Context(), s.options, s.timing, printLines(&s.log))
 	testutil.Require(t, err)
 	began := time.Now()
 	k := newKeeper(s.options, s.timing, r, reading{view: serverlist.View{Connection: 1}, at: began})
@@ -268,7 +268,7 @@ func TestHungAgentIsNotTakenForAPause(t *testing.T) {
 func TestSlowDiskDoesNotOutdateTheView(t *testing.T) {
 	s := newSite(t)
 	s.timing.viewAge = time.Minute
-	r, err := newRenderer(t.Context(), s.options, s.timing)
+	r, err := newRenderer(t.Context(), s.options, s.timing, printLines(&s.log))
 	testutil.Require(t, err)
 	began := time.Now().Add(-time.Hour)
 	k := newKeeper(s.options, s.timing, r, reading{view: serverlist.View{Connection: 1}, at: began})

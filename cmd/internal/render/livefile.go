@@ -18,9 +18,9 @@ import (
 // The loop and the reloader use a liveFile concurrently.
 type liveFile struct {
 	path string
-	// isDaemon reports a program with a pid file. It keeps its configuration after a failed reload, so
-	// the good text changes nothing for it.
-	isDaemon bool
+	// hasPIDFile reports that the reload command only signals a program, which keeps its configuration
+	// after a failed reload. The good text changes nothing for such a program.
+	hasPIDFile bool
 
 	mu     sync.Mutex
 	latest *content // nil until the loop has a text
@@ -40,9 +40,26 @@ type liveFile struct {
 type content struct {
 	text     []byte
 	isAbsent bool
-	// These have produced the text. The strings are digests, and are empty if they are unknown.
+
+	// The rest has produced the text. The strings are digests, and are empty if they are unknown.
 	servers, template string
-	values            map[string]string
+	values            valueSet
+	asked             map[string]string // see page.asked
+}
+
+func contentOf(p *page) *content {
+	return &content{text: p.text, servers: p.serversDigest(), template: p.template, values: p.values, asked: p.asked}
+}
+
+// differsOnlyInServers reports whether c has other servers than old, but the same template and values.
+func (c *content) differsOnlyInServers(old *content) bool {
+	oldTexts := old.values.texts()
+	for name, text := range c.asked {
+		if text != oldTexts[name] {
+			return false
+		}
+	}
+	return c.template == old.template && c.servers != old.servers
 }
 
 // cause is what is known about the reloads that have failed since the last success.
@@ -87,7 +104,7 @@ func (f *liveFile) read() *content {
 	return &content{text: text, isAbsent: err != nil}
 }
 
-// open takes the present file as the good text. s is the stored state, and template the source of
+// open takes the present file as the good text. s is the stored state, and template the digest of
 // the template in use.
 func (f *liveFile) open(s *state, template string) {
 	f.mu.Lock()
@@ -100,10 +117,11 @@ func (f *liveFile) open(s *state, template string) {
 	if found.isAbsent && len(s.InFile) > 0 && !wasRestored {
 		return // the program may still use the deleted list, and would lose it in a reload
 	}
-	found.template, found.values = s.Loaded, s.Worked
+	found.template = s.Loaded
+	found.values = valueSet{worked: s.Worked}
 	f.good = found
-	f.isUntried = s.Loaded != "" && s.Loaded != digest([]byte(template))
-	if wasRestored && s.Rejected.Template == digest([]byte(template)) {
+	f.isUntried = s.Loaded != "" && s.Loaded != template
+	if wasRestored && s.Rejected.Template == template {
 		f.cause, f.held = causeText, found
 	}
 }
@@ -115,7 +133,7 @@ func (f *liveFile) rejection(template string) *rejection {
 	if f.cause != causeText {
 		return nil
 	}
-	return &rejection{Template: digest([]byte(template)), Restored: f.good.digest()}
+	return &rejection{Template: template, Restored: f.good.digest()}
 }
 
 // contains reports whether the file has text, or would have it if it were not held.
@@ -139,6 +157,10 @@ func (f *liveFile) set(next *content, rights *file.Rights, mode fs.FileMode) (er
 	}
 	if err == nil || f.read().equal(next) {
 		f.latest = next
+	}
+	if next.equal(f.good) {
+		// An edit of a comment needs no reload. The next failure must not be blamed on that edit.
+		f.good = next
 	}
 	return err
 }
@@ -216,30 +238,31 @@ func (f *liveFile) withdraw(failed *content) (bool, error) {
 }
 
 // isOutdatedBy reports whether the command must not get the good text in place of c. It may send the
-// file to an API, which would get dead servers back. That is worth the risk only if a person
-// has changed something that the program may reject. The caller holds mu.
+// file to an API, which would get dead servers back. That is worth the risk only if a person has
+// changed something that the program may reject. The caller holds mu.
 func (f *liveFile) isOutdatedBy(c *content) bool {
-	if f.isDaemon || f.good == nil || c == nil {
+	if f.hasPIDFile || f.good == nil || c == nil {
 		return false
 	}
-	isEdited := f.good.template != c.template
-	for name, text := range c.values {
-		isEdited = isEdited || f.good.values[name] != text
-	}
-	return !isEdited && f.good.servers != c.servers
+	return c.differsOnlyInServers(f.good)
+}
+
+// isGoodOutdated is isOutdatedBy for the latest text.
+func (f *liveFile) isGoodOutdated() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.isOutdatedBy(f.latest)
 }
 
 // wasMissing reports whether the good text is only a file that was missing or empty at the start.
 func (f *liveFile) wasMissing() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.good != nil && f.good.servers == "" && len(f.good.text) == 0
-}
-
-func (f *liveFile) mayReloadGood() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return !f.isOutdatedBy(f.latest)
+	if f.good == nil {
+		return false
+	}
+	wasFound := f.good.servers == "" // each text of a template has this digest
+	return wasFound && len(f.good.text) == 0
 }
 
 // noteLoaded takes the result of offer after a successful reload.

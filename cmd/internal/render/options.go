@@ -61,7 +61,8 @@ type timing struct {
 	reloadTimeout          time.Duration
 	childTimeout           time.Duration // for the new process of a load, also of the operator's
 	backoffMin, backoffMax time.Duration // after a failed reload
-	rejectedMax            time.Duration // backoffMax after a load that HAProxy has rejected
+	rejectedMax            time.Duration // backoffMax after a load that HAProxy has rejected, or for a value
+	heldMin                time.Duration // until the retry of a value that has failed twice
 	boot                   time.Duration // for the program to start, if the template was rejected
 	remind                 time.Duration // between log lines about a lasting problem
 	store                  time.Duration // between writes of a state in which only times change
@@ -75,7 +76,7 @@ var defaultTiming = timing{
 	templateTimeout: 10 * time.Second, hung: 20 * time.Second,
 	reloadTimeout: 30 * time.Second, childTimeout: 10 * time.Second,
 	backoffMin: 2 * time.Second, backoffMax: 10 * time.Second, rejectedMax: 5 * time.Minute,
-	boot: 2 * time.Minute, remind: time.Minute, store: 5 * time.Minute,
+	heldMin: 30 * time.Second, boot: 2 * time.Minute, remind: time.Minute, store: 5 * time.Minute,
 }
 
 // validate checks the paths, and the flags that depend on each other.

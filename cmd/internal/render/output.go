@@ -36,7 +36,7 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 	changed = o.wasEdited // the other program may have written the right text, but not reloaded it
 	o.wasWritten = !o.file.contains(p.text)
 	o.noteRights()
-	o.err = o.file.set(&content{text: p.text, servers: p.serversDigest(), template: p.template, values: p.values}, o.rights, newMode(p))
+	o.err = o.file.set(contentOf(p), o.rights, newMode(p))
 	if o.wasWritten {
 		o.writtenAt = now
 		o.noteRights()
@@ -82,6 +82,8 @@ func (o *output) isDue(now time.Time, p *page) bool {
 	case p == o.current:
 		// Another program may have changed or removed the file.
 		return now.Sub(o.comparedAt) >= o.timing.addition
+	case age >= o.timing.addition:
+		return true
 	}
-	return age >= o.timing.addition || p.removes(o.current) || p.relieves(o.current) || !maps.Equal(p.values, o.current.values)
+	return p.removes(o.current) || p.relieves(o.current) || !maps.Equal(p.asked, o.current.asked)
 }

@@ -13,13 +13,8 @@ import (
 	"strings"
 	"text/template"
 
-	"serf/agent/rpc"
 	"serf/cmd/internal/render/serverlist"
 )
-
-// The services function simply omits a new service. However, if the file exists and the known
-// servers have been lost, "serf render" waits until that service has a server or you remove its
-// -check.
 
 // lists is the input of a template, by service. It does not change after its decision.
 type lists map[string]list
@@ -55,10 +50,11 @@ type list struct {
 	isInFile bool                // the command has written servers of this list to the file
 	// mayBeInFile reports that the file exists, and that the state does not say which lists it has.
 	mayBeInFile bool
-	values      map[string]string // only for valuesKey; nil until they are known
+	// wasEmptied reports that the last servers were locked out, so the list is meant to be empty.
+	wasEmptied bool
+
 	// Only valuesKey has these.
-	changes  map[string]rpc.ValueChange // nil until the agent has responded
-	worked   map[string]string          // see state.Worked
+	values   valueSet
 	isSample bool
 
 	// Only the list of members has these. self is empty if it is unknown.
@@ -70,10 +66,15 @@ func (l list) equal(other list) bool {
 	isSame := func(a, b serverlist.Server) bool {
 		return a.Name == b.Name && a.Addr == b.Addr && maps.Equal(a.Tags, b.Tags)
 	}
-	return l.isReady == other.isReady && l.isKept == other.isKept && l.isInFile == other.isInFile &&
-		l.mayBeInFile == other.mayBeInFile && (l.values == nil) == (other.values == nil) && maps.Equal(l.values, other.values) &&
-		maps.Equal(l.changes, other.changes) && l.self == other.self && maps.Equal(l.failed, other.failed) &&
-		slices.EqualFunc(l.servers, other.servers, isSame) && slices.EqualFunc(l.awaited, other.awaited, isSame)
+	switch {
+	case l.isReady != other.isReady, l.isKept != other.isKept, l.wasEmptied != other.wasEmptied:
+		return false
+	case l.isInFile != other.isInFile, l.mayBeInFile != other.mayBeInFile:
+		return false
+	case l.self != other.self, !maps.Equal(l.failed, other.failed), !l.values.equal(other.values):
+		return false
+	}
+	return slices.EqualFunc(l.servers, other.servers, isSame) && slices.EqualFunc(l.awaited, other.awaited, isSame)
 }
 
 // working returns the servers that the rule lists.
@@ -112,10 +113,12 @@ type page struct {
 	unserved map[string]bool                // the services that it got without a first server
 	unset    map[string]bool                // the environment variables that it has found unset
 	badTags  map[badTag]bool
-	values   map[string]string // the texts that it has asked for, by name
-	// offered are the values before those in held were replaced.
-	offered map[string]string
-	held    heldValues
+
+	values     valueSet          // without the skipped changes
+	valueTexts map[string]string // the result of values.texts
+	asked      map[string]string // the values that it has asked for; "" if one is not set
+	skipped    skippedChanges
+
 	// idle has the servers whose weight of 0 it has read, and spared those of an earlier execution.
 	idle, spared map[serverKey]bool
 
@@ -125,13 +128,13 @@ type page struct {
 	addrs map[serverKey]netip.AddrPort // the result of addresses; nil before its first call
 }
 
-func newPage(ctx context.Context, input lists) *page {
+func newPage(ctx context.Context, input lists, values valueSet) *page {
 	return &page{
 		guard: guard{ctx: ctx}, input: input, results: map[query][]server{},
 		given: map[string][]serverlist.Server{}, used: map[string][]server{},
 		kept: map[string]bool{}, omitted: map[string]bool{}, unserved: map[string]bool{},
 		unset: map[string]bool{}, badTags: map[badTag]bool{}, idle: map[serverKey]bool{},
-		values: map[string]string{},
+		values: values, valueTexts: values.texts(), asked: map[string]string{},
 	}
 }
 
@@ -180,6 +183,10 @@ func (p *page) look(q query) ([]server, error) {
 	case len(l.servers) > 0 && l.isReady:
 		p.kept[q.name] = l.isKept
 		return p.use(q.name, l.servers), nil
+	case l.wasEmptied:
+		// Waiting for a server would leave the one that was locked out in the file.
+		p.use(q.name, nil)
+		return nil, nil
 	case l.isInFile || !p.input.hasAnyInFile():
 		return nil, l.whyUnknown(q.name)
 	}
@@ -224,7 +231,7 @@ func (p *page) checkUnserved() error {
 
 // insteadOf says what the template has got for a service without a first server, or returns "".
 func (p *page) insteadOf(service string) string {
-	if p.unserved[service] {
+	if p.unserved[service] || p.input[service].wasEmptied {
 		return "the template gets an empty list"
 	}
 	if p.omitted[service] {
@@ -245,7 +252,7 @@ func (p *page) services() (services []service, _ error) {
 		switch l := p.input[name]; {
 		case name == membersKey || name == valuesKey:
 			// These are not services.
-		case l.isReady && len(l.servers) > 0:
+		case l.isReady && len(l.servers) > 0, l.wasEmptied:
 			services = append(services, service{name})
 		case !l.isInFile && !l.mayBeInFile:
 			p.omitted[name] = true
@@ -353,6 +360,9 @@ func (p *page) summary() string {
 	var parts []string
 	for _, key := range slices.Sorted(maps.Keys(p.used)) {
 		parts = append(parts, fmt.Sprintf("%s: %d", label(key), len(p.used[key])))
+	}
+	if len(parts) == 0 && len(p.asked) > 0 {
+		return fmt.Sprintf("values: %d", len(p.asked))
 	}
 	return cmp.Or(strings.Join(parts, ", "), "no servers")
 }

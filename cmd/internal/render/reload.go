@@ -63,11 +63,14 @@ type reloader struct {
 type reloadResult struct {
 	request uint64
 	err     error
+	offered *content // the text of the attempt; nil if it had none, or is in progress
+	// isTextAtFault reports that the program has loaded the previous file after it rejected a later one.
+	isTextAtFault bool
 }
 
 func newReloader(o Options, t timing) *reloader {
 	return &reloader{
-		command: o.Reload, pidFile: o.PIDFile, timing: t, file: &liveFile{path: o.Out, isDaemon: o.PIDFile != ""},
+		command: o.Reload, pidFile: o.PIDFile, timing: t, file: &liveFile{path: o.Out, hasPIDFile: o.PIDFile != ""},
 		requests: make(chan struct{}, 1), results: make(chan reloadResult),
 	}
 }
@@ -93,7 +96,8 @@ func (r *reloader) serve(ctx context.Context) {
 			r.forgetLateLoads()
 		}
 		result.request = latest
-		result.err = r.attempt(ctx)
+		result.offered, result.err = r.attempt(ctx)
+		result.isTextAtFault = r.file.knownCause() == causeText
 		if ctx.Err() != nil {
 			return
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"serf/agent/journal"
-	"serf/agent/rpc"
 	"serf/agent/shared/servicetag"
 	"serf/cmd/internal/render/serverlist"
 )
@@ -44,12 +43,14 @@ func run(ctx context.Context, o Options, t timing) error {
 	if o.Sample {
 		return printSample(ctx, o, t)
 	}
+	log := printLines(o.Stderr)
 	if o.Out != "" {
-		log := newLogQueue(o.Stderr)
-		defer log.close()
-		o.Stderr, o.Connect = log, serialized(o.Connect)
+		o.Connect = serialized(o.Connect)
+		var flush func()
+		log, flush = queueLines(o.Stderr)
+		defer flush()
 	}
-	r, err := newRenderer(ctx, o, t)
+	r, err := newRenderer(ctx, o, t, log)
 	if err != nil {
 		if ctx.Err() != nil && o.Out != "" {
 			return nil // the trial was interrupted
@@ -68,7 +69,11 @@ func run(ctx context.Context, o Options, t timing) error {
 	if o.Out != "" {
 		return newKeeper(o, t, r, first).run(ctx, s)
 	}
+	return r.printOnce(ctx, o, t, s, first)
+}
 
+// printOnce prints the text for the first reading of s.
+func (r *renderer) printOnce(ctx context.Context, o Options, t timing, s *source, first reading) error {
 	if first.err != nil {
 		return first.err
 	}
@@ -85,7 +90,7 @@ func run(ctx context.Context, o Options, t timing) error {
 		if values.err != nil {
 			return values.err
 		}
-		r.state.Values, r.valueChanges = values.texts, values.changes
+		r.state.observe(values.values)
 	}
 	d := r.decide(time.Now(), first.view, r.layout.usesMembers())
 	for _, c := range d.changes {
@@ -98,7 +103,8 @@ func run(ctx context.Context, o Options, t timing) error {
 	if r.err != nil {
 		return r.err
 	}
-	_, err = o.Stdout.Write(r.page.text)
+	r.logValues(nil, r.page)
+	_, err := o.Stdout.Write(r.page.text)
 	return err
 }
 
@@ -106,7 +112,7 @@ func run(ctx context.Context, o Options, t timing) error {
 // service has its first server.
 func printSample(ctx context.Context, o Options, t timing) error {
 	o.Out = ""
-	r, err := newRenderer(ctx, o, t)
+	r, err := newRenderer(ctx, o, t, printLines(o.Stderr))
 	if err != nil {
 		return err
 	}
@@ -125,8 +131,6 @@ type renderer struct {
 	state  *state
 	log    *reporter
 
-	valueChanges map[string]rpc.ValueChange
-
 	hadFile  bool                           // -out had a text at the start
 	samplers map[string]*serverlist.Sampler // by service
 
@@ -139,7 +143,7 @@ type renderer struct {
 	unmatched string          // see unmatchedFilter
 }
 
-func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
+func newRenderer(ctx context.Context, o Options, t timing, lines lineLog) (*renderer, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
@@ -156,7 +160,7 @@ func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
 	if err != nil {
 		return nil, err
 	}
-	log := &reporter{w: o.Stderr, remind: t.remind, problems: map[string]*problem{}}
+	log := newReporter(lines, t.remind)
 	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, samplers: newSamplers(c, t), unchecked: map[string]bool{}}
 	warnOfStraySpaces(o.Tags, log)
 	r.adopt(l)
@@ -203,7 +207,7 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 		addChanges(name, result)
 		d.input[name] = list{
 			servers: l.Last, isReady: l.Ready, isKept: len(result.Listed) == 0, awaited: result.Awaited,
-			mayBeInFile: r.hadFile && r.state.InFile == nil,
+			mayBeInFile: r.hadFile && r.state.InFile == nil, wasEmptied: l.WasEmptied,
 		}
 		for _, s := range result.Check {
 			d.targets = append(d.targets, target{service: name, member: s.Name, addr: s.Addr})
@@ -228,9 +232,7 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 	} else {
 		r.state.Hosts = serverlist.Hosts{}
 	}
-	if r.state.Values != nil {
-		d.input[valuesKey] = list{values: r.state.Values, changes: r.valueChanges}
-	}
+	d.input[valuesKey] = list{values: r.state.offered()}
 	d.input.markInFile(r.state.InFile)
 	if v.Trusted { // any other view may lack the members that match
 		r.unmatched = unmatchedFilter(r.state.Tags, v.Members)
@@ -288,7 +290,7 @@ func (r *renderer) accept(p *page, err error) {
 			r.log.printf(levelWarn, "the environment variable %q is not set, so env returns an empty string", name)
 		}
 	}
-	r.log.set("bad values", levelWarn, p.held.problem())
+	r.log.set("bad values", levelWarn, p.skipped.problem())
 	r.badTags, r.unset = p.badTags, p.unset
 	for name := range r.checks {
 		var lost, missing error

@@ -14,29 +14,54 @@ import (
 	"serf/cmd/internal/render/serverlist"
 )
 
-// The levels of log lines. Problems are shown in the alphabetical order of their levels.
-const levelErr, levelWarn, levelInfo = "ERR", "WARN", "INFO"
+// The levels of log lines.
+const levelErr, levelWarn, levelInfo = journal.Err, journal.Warn, journal.Info
 
-// reporter writes the log, and keeps the problems that last. It does without a journal, which would
-// drop lines when thousands of servers change together.
+const (
+	// component is the name of this command in log lines.
+	component = "render"
+	// flushTimeout is how long the exit waits for the reader of the log.
+	flushTimeout = 2 * time.Second
+)
+
+// lineLog takes the text of one log line.
+type lineLog func(level journal.Level, text string)
+
+// printLines returns a log that waits for w, and so loses no line.
+func printLines(w io.Writer) lineLog {
+	return func(level journal.Level, text string) {
+		fmt.Fprintln(w, journal.NewLine(time.Now(), level, component, text).Text)
+	}
+}
+
+// queueLines returns a log that never waits for w, and is safe for concurrent use. A list must follow
+// the cluster even if its log is not read. flush waits up to flushTimeout for the queued lines.
+func queueLines(w io.Writer) (log lineLog, flush func()) {
+	j := journal.New(journal.Options{})
+	j.AddSink(w, levelInfo)
+	log = func(level journal.Level, text string) { j.Printf(level, component, "%s", text) }
+	return log, func() { j.Flush(flushTimeout) }
+}
+
+// reporter writes the log, and keeps the problems that last.
 type reporter struct {
-	w        io.Writer
+	lines    lineLog
 	remind   time.Duration
 	problems map[string]*problem // by subject
 }
 
 type problem struct {
-	level, text     string
+	level           journal.Level
+	text            string
 	since, loggedAt time.Time
 }
 
-func (r *reporter) printf(level, format string, args ...any) {
-	logf(r.w, level, format, args...)
+func newReporter(lines lineLog, remind time.Duration) *reporter {
+	return &reporter{lines: lines, remind: remind, problems: map[string]*problem{}}
 }
 
-// logf writes a log line with one call of w.
-func logf(w io.Writer, level, format string, args ...any) {
-	fmt.Fprintf(w, "%s [%s] render: %s\n", time.Now().Format(journal.TimeLayout), level, fmt.Sprintf(format, args...))
+func (r *reporter) printf(level journal.Level, format string, args ...any) {
+	r.lines(level, fmt.Sprintf(format, args...))
 }
 
 // change logs a decision about a server, with one of the phrases in verdicts.go.
@@ -50,7 +75,7 @@ func (r *reporter) change(key string, c serverlist.Change, phrase string) {
 
 // set notes the problem of a subject, or its end if err is nil. It logs the beginning, each new
 // cause, and the end.
-func (r *reporter) set(subject, level string, err error) {
+func (r *reporter) set(subject string, level journal.Level, err error) {
 	p := r.problems[subject]
 	switch {
 	case err != nil && (p == nil || p.level != level):
@@ -104,9 +129,10 @@ func (r *reporter) first(subjects ...string) string {
 	return ""
 }
 
+// sorted returns the problems, with the errors first.
 func (r *reporter) sorted() []*problem {
 	return slices.SortedFunc(maps.Values(r.problems), func(a, b *problem) int {
-		return cmp.Or(strings.Compare(a.level, b.level), strings.Compare(a.text, b.text))
+		return cmp.Or(cmp.Compare(b.level, a.level), strings.Compare(a.text, b.text))
 	})
 }
 

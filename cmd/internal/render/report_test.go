@@ -10,7 +10,7 @@ import (
 
 func TestEachNewCauseIsLogged(t *testing.T) {
 	var log strings.Builder
-	r := reporter{w: &log, problems: map[string]*problem{}}
+	r := newReporter(printLines(&log), 0)
 	for _, tt := range []struct {
 		cause string
 		lines int

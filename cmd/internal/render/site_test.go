@@ -55,7 +55,7 @@ const (
 // fastTiming has short intervals, and timeouts that a busy machine does not reach.
 var fastTiming = timing{
 	tick: moment, poll: moment, check: moment, sample: moment, removal: moment, addition: 2 * moment,
-	backoffMin: moment, backoffMax: 2 * moment, rejectedMax: 2 * moment, remind: 10 * moment, store: time.Hour,
+	backoffMin: moment, backoffMax: 2 * moment, rejectedMax: 2 * moment, heldMin: moment, remind: 10 * moment, store: time.Hour,
 	viewAge: time.Hour, checkTimeout: time.Hour, reloadTimeout: time.Hour, childTimeout: time.Hour,
 	templateTimeout: time.Hour, hung: time.Hour, boot: time.Hour,
 }

@@ -7,11 +7,6 @@ import (
 	"strings"
 )
 
-// If an upstream includes a file with only one server, that server needs max_fails=0. nginx never
-// disables the only server in an upstream, but it counts the placeholder as a second one. Without
-// max_fails=0, a single request dropped by the application makes nginx disable the real server, and
-// all requests fail for 10 s.
-
 // standIn is an address at which connections fail immediately: the kernel refuses a TCP connection
 // to a multicast address without sending a packet.
 const standIn = "224.0.0.0:1"
@@ -50,7 +45,8 @@ func fillUpstreams(text []byte, source string) []byte {
 		server := standIn
 		if hasInclude {
 			// The included file may have servers, or only settings. A server that is down makes the
-			// block valid in both cases, and gets no request.
+			// block valid in both cases, and gets no request. nginx counts it as a second server,
+			// so a single included one needs max_fails=0.
 			server += " down"
 		}
 		filled = append(append(filled, text[copied:begin]...), "\n  server "+server+";"...)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 
 	"serf/agent/shared/file"
 	"serf/cmd/internal/render/serverlist"
@@ -32,10 +33,10 @@ type state struct {
 	// Rights are those of the file, unless all users can read it. An operator may delete the file
 	// and restart the command, and expects the file to be private again.
 	Rights *file.Rights `json:",omitempty"`
-	// Values are the texts of the shared values. They are nil unless a template uses them.
+	// Values are the agent's values, or nil unless a template uses them. Only the last release,
+	// which stores no valueHistory, depends on them.
 	Values map[string]string `json:",omitzero"`
-	// Worked are the values of the last text that the program has loaded, or nil.
-	Worked map[string]string `json:",omitzero"`
+	valueHistory
 	// Rejected is set while the program rejects the text of the template.
 	Rejected *rejection `json:",omitempty"`
 	// Loaded is the digest of the last template whose text the program has loaded.
@@ -68,11 +69,14 @@ func (s *state) decode(content []byte) error {
 	if err := json.Unmarshal(content, &stored); err != nil {
 		return err
 	}
-	s.Rights, s.Values, s.Rejected, s.Loaded = stored.Rights, stored.Values, stored.Rejected, stored.Loaded // they do not depend on the servers
-	if s.Worked = stored.Worked; s.Worked == nil && s.Values != nil && len(stored.InFile) > 0 {
-		// Only for the last release, whose file has defaults in place of these values.
-		s.Worked = maps.Clone(s.Values)
-		maps.DeleteFunc(s.Worked, func(_, text string) bool { return !isPrintable(text) })
+	// These do not depend on the servers.
+	s.Rights = stored.Rights
+	s.Rejected = stored.Rejected
+	s.Loaded = stored.Loaded
+	s.valueHistory = stored.valueHistory
+	s.Pending = slices.DeleteFunc(s.Pending, func(c *pendingChange) bool { return c == nil })
+	if stored.Worked == nil {
+		s.valueHistory = historyOfLastRelease(stored.Values)
 	}
 	isValid := stored.Hosts.Valid()
 	for _, l := range stored.Services {
@@ -92,10 +96,31 @@ func (s *state) decode(content []byte) error {
 	}
 	for name, l := range s.Services {
 		if old := stored.Services[name]; old != nil {
-			l.Ready, l.Last, l.Known = old.Ready, old.Last, old.Known
+			l.Ready = old.Ready
+			l.Last = old.Last
+			l.Known = old.Known
+			l.WasEmptied = old.WasEmptied
 		}
 	}
 	return nil
+}
+
+// historyOfLastRelease returns the history for the values that the last release has stored. Its
+// file has the default in place of each text that it could not print.
+func historyOfLastRelease(values map[string]string) (h valueHistory) {
+	if values == nil {
+		return h
+	}
+	h.Worked = map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		text := values[name]
+		if isUnprintable(text) || strings.ContainsAny(text, "+@[") {
+			h.add(map[string]string{name: text})
+		} else {
+			setText(h.Worked, name, text)
+		}
+	}
+	return h
 }
 
 // inferInFile returns InFile for a stored state that lacks it. The command has written the file
@@ -114,6 +139,7 @@ func (s *state) inferInFile() (keys []string) {
 }
 
 func (s *state) save(path string) error {
+	s.Values = s.latest()
 	content, err := json.Marshal(s)
 	if err != nil {
 		return err

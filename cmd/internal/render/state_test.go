@@ -27,7 +27,7 @@ func stateReader(t testing.TB) func(content string) (text string, _ error) {
 	c, err := parseChecks([]string{"http=tcp"})
 	testutil.Require(t, err)
 	return func(content string) (string, error) {
-		r := renderer{checks: c, layout: l, state: newState(c, nil), log: &reporter{w: io.Discard, problems: map[string]*problem{}}}
+		r := renderer{checks: c, layout: l, state: newState(c, nil), log: newReporter(printLines(io.Discard), time.Hour)}
 		r.samplers = newSamplers(c, fastTiming)
 		err := r.state.decode([]byte(content))
 		d := r.decide(time.Date(2026, 1, 1, 1, 0, 0, 0, time.UTC), serverlist.View{}, true)
@@ -77,7 +77,7 @@ func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
 	c := checks{"http": nil, "memcached": nil, "new": nil}
 	s := newState(c, nil)
 	testutil.Require(t, s.load(dir+"state.json"))
-	r := renderer{checks: c, state: s, log: &reporter{w: io.Discard}}
+	r := renderer{checks: c, state: s, log: newReporter(printLines(io.Discard), time.Hour)}
 	r.samplers = newSamplers(c, fastTiming)
 	input := r.decide(s.Hosts.Known["web3"].Seen, serverlist.View{}, true).input
 	textOf := func(path string) string {

@@ -34,6 +34,7 @@ const (
 type layout struct {
 	survey
 	source   string // the text of the template
+	digest   string // of source
 	template *template.Template
 	timeout  time.Duration // of an execution
 	warnings []string
@@ -84,7 +85,7 @@ func parseLayout(ctx context.Context, path, text string, c checks, timeout time.
 	if err != nil {
 		return nil, explainSyntax(err, text)
 	}
-	l := &layout{source: text, template: t, timeout: timeout}
+	l := &layout{source: text, digest: digest([]byte(text)), template: t, timeout: timeout}
 	l.survey, err = surveyOf(t, c)
 	if err != nil {
 		return nil, err
@@ -139,7 +140,7 @@ func sampleLists(c checks, servers byte) lists {
 		sample.servers = append(sample.servers, serverlist.Server{Name: fmt.Sprintf("member-%02d.example.com", i), Addr: addr})
 	}
 	sample.self = sample.servers[0].Name
-	all := lists{membersKey: sample, valuesKey: {values: map[string]string{}, isSample: true}}
+	all := lists{membersKey: sample, valuesKey: {values: valueSet{worked: map[string]string{}}, isSample: true}}
 	for service := range c {
 		all[service] = sample
 	}
@@ -153,24 +154,19 @@ var errTooSlow = errors.New("the template did not finish")
 func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, fmt.Errorf("%w within %v", errTooSlow, l.timeout))
 	defer cancel()
-	offered, held := input[valuesKey].values, heldValues{}
-	p, err := l.execute(ctx, input, nil)
-	for held.replaceBad(&input, err) {
-		p, err = l.execute(ctx, input, nil)
-	}
-	if err == nil && len(p.idle) > 0 {
-		// nginx rejects a weight of 0. Only an execution shows for which lists the template uses weights.
-		p, err = l.execute(ctx, input, p.idle)
-	}
-	if err == nil {
-		p.offered, p.held = offered, held
-	}
-	return p, err
+	return input[valuesKey].values.executeUsable(func(values valueSet) (*page, error) {
+		p, err := l.execute(ctx, input, values, nil)
+		if err == nil && len(p.idle) > 0 {
+			// nginx rejects a weight of 0. Only an execution shows for which lists the template uses weights.
+			return l.execute(ctx, input, values, p.idle)
+		}
+		return p, err
+	})
 }
 
 // execute omits the servers in spared.
-func (l *layout) execute(ctx context.Context, input lists, spared map[serverKey]bool) (*page, error) {
-	p := newPage(ctx, input)
+func (l *layout) execute(ctx context.Context, input lists, values valueSet, spared map[serverKey]bool) (*page, error) {
+	p := newPage(ctx, input, values)
 	p.spared = spared
 	err := l.template.Funcs(p.functions()).Funcs(p.guard.hooks()).Execute(p, struct{}{})
 	if bad, ok := errors.AsType[badValue](err); ok {
@@ -180,14 +176,17 @@ func (l *layout) execute(ctx context.Context, input lists, spared map[serverKey]
 	}
 	err = explainIndex(err, p.emptyQueries())
 	if err := cmp.Or(p.guard.err, err, p.checkUnserved(), l.checkVariables(p.unset)); err != nil {
-		if len(p.values) > 0 && err != errNoView && !errors.Is(err, errTooSlow) {
-			err = &valuesFailure{err, p.values}
+		// A timeout may be due to a stall of the process.
+		mayBeValues := len(p.asked) > 0 && err != errNoView && !errors.Is(err, errTooSlow)
+		if mayBeValues {
+			return nil, &valuesFailure{err, p.asked}
 		}
 		return nil, err
 	}
 	if len(p.emptyQueries()) > 0 {
 		p.text = fillUpstreams(p.text, l.source)
 	}
-	p.mayHaveSecret, p.template = l.possibleSecrets > 0, digest([]byte(l.source))
+	p.mayHaveSecret = l.possibleSecrets > 0
+	p.template = l.digest
 	return p, nil
 }

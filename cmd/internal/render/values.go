@@ -3,9 +3,9 @@ package render
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,7 +14,7 @@ import (
 	"serf/membership/valuetable"
 )
 
-// This file has the template function "value".
+// This file has the template function "value", and follows the values of the agent.
 
 const (
 	// valuesKey is the key of the values in lists. No service can have this name.
@@ -22,6 +22,8 @@ const (
 	// valuesBackoffPolls is the number of poll intervals between requests to an agent that has
 	// rejected one. An agent without values logs an error for each.
 	valuesBackoffPolls = 5
+	// sampleValue stands for a value without a default in a trial. Such a value is usually an address.
+	sampleValue = "192.0.2.1"
 
 	errNoValues unknownList = "the agent has not sent the values yet, and none are stored"
 )
@@ -34,24 +36,24 @@ func (p *page) value(name string, fallback ...string) (string, error) {
 	if err := valuetable.Check(name, ""); err != nil {
 		return "", err
 	}
-	l := p.input[valuesKey]
-	switch {
-	case len(fallback) > 1:
+	if len(fallback) > 1 {
 		return "", errors.New("want a name and at most one default")
-	case l.values == nil: // the default would switch maintenance off whenever the agent is down
+	}
+	if p.valueTexts == nil {
+		// The default would switch maintenance off whenever the agent is down.
 		return "", errNoValues
 	}
-	text := l.values[name]
-	p.values[name] = text
+	text := p.valueTexts[name]
+	p.asked[name] = text
 	switch {
-	case text != "" && !isPrintable(text):
-		return "", badValue{name, "has other characters than letters, digits and -._:/+@"}
+	case isUnprintable(text):
+		return "", badValue{name, "must be an address with a port, or have only letters, digits and -._:/+@"}
 	case text != "":
 		return text, nil
 	case len(fallback) == 1:
 		return fallback[0], nil
-	case l.isSample:
-		return "192.0.2.1", nil
+	case p.input[valuesKey].isSample:
+		return sampleValue, nil
 	}
 	return "", badValue{name, "is not set, and has no default"}
 }
@@ -64,40 +66,27 @@ func (e badValue) Error() string { return "the value " + e.name + " " + e.why }
 // Unwrap makes an edited template wait for the value, as for a list.
 func (e badValue) Unwrap() error { return unknownList(e.Error()) }
 
-// isPrintable reports whether text is a word, an address, a path or a version. Those cannot change
-// the structure of a file.
-func isPrintable(text string) bool {
-	_, err := netip.ParseAddrPort(text) // with the brackets of IPv6; a zone can have any text
-	return (err == nil && !strings.Contains(text, "%")) || isWord(strings.NewReplacer(":", "_", "/", "_", "+", "_", "@", "_").Replace(text))
-}
+// separators turns the punctuation of addresses, paths and versions into a character of a word.
+var separators = strings.NewReplacer(":", "_", "/", "_", "+", "_", "@", "_")
 
-// valuesFailure is the error of a template that had asked for values.
-type valuesFailure struct {
-	error
-	tried map[string]string
+// isUnprintable reports whether text could change the structure of a file. A word, an address, a
+// path or a version cannot.
+func isUnprintable(text string) bool {
+	if addr, err := netip.ParseAddrPort(text); err == nil {
+		return addr.Addr().Zone() != "" // a zone can have any text
+	}
+	return text != "" && !isWord(separators.Replace(text))
 }
-
-func (f *valuesFailure) Unwrap() error { return f.error }
 
 // valuesReading is the result of one request for the values.
 type valuesReading struct {
-	texts   map[string]string // nil after an error
-	changes map[string]rpc.ValueChange
-	err     error
+	values map[string]rpc.ValueChange
+	err    error
 }
 
 func readValues(ctx context.Context, client *rpc.Client) valuesReading {
 	values, err := client.ReadValues(ctx, rpc.ValueQuery{})
-	if err != nil {
-		return valuesReading{err: fmt.Errorf("cannot get the values from the agent: %w", err)}
-	}
-	texts := make(map[string]string, len(values))
-	for name, v := range values {
-		if v.Value != "" {
-			texts[name] = v.Value
-		}
-	}
-	return valuesReading{texts: texts, changes: values}
+	return valuesReading{values, wrap(err, "cannot get the values from the agent")}
 }
 
 // valuesSource polls the values while a template uses them. It has its own connection, because the
@@ -108,7 +97,6 @@ type valuesSource struct {
 	group    sync.WaitGroup
 	since    time.Time // when the polls began
 	isRead   bool      // there has been a reading
-	held     heldValues
 }
 
 // followValues starts or stops the polls as the templates require.
@@ -118,13 +106,15 @@ func (k *keeper) followValues(ctx context.Context) {
 	case isUsed && s.readings == nil:
 		readings := make(chan valuesReading, 1)
 		ctx, s.stop = context.WithCancel(ctx)
-		s.readings, s.since = readings, time.Now()
+		s.readings = readings
+		s.since = time.Now()
 		s.group.Go(func() { pollValues(ctx, k.options.Connect, k.timing.poll, readings) })
 	case !isUsed:
 		if s.readings != nil {
 			s.stop()
 		}
-		s.readings, s.held, k.state.Values, k.state.Worked = nil, heldValues{}, nil, nil // they would be outdated when a template next uses them
+		s.readings = nil
+		k.state.valueHistory = valueHistory{} // it would be outdated when a template next uses it
 		k.log.drop("values")
 		k.log.drop("held values")
 	}
@@ -134,7 +124,7 @@ func (k *keeper) followValues(ctx context.Context) {
 // they do only if the agent is slow.
 func (k *keeper) awaitsValues() bool {
 	isSlow := time.Since(k.values.since) >= k.timing.poll
-	return k.layout.usesValues() && !k.values.isRead && (k.state.Values == nil || !isSlow)
+	return k.layout.usesValues() && !k.values.isRead && (k.state.Worked == nil || !isSlow)
 }
 
 func (k *keeper) acceptValues(r valuesReading) {
@@ -142,8 +132,77 @@ func (k *keeper) acceptValues(r valuesReading) {
 	if k.reading.view.Connection != 0 || r.err == nil { // otherwise the log already says why
 		k.log.set("values", levelErr, r.err)
 	}
-	if r.err == nil && (k.state.Values == nil || !maps.Equal(r.changes, k.valueChanges) || k.valueChanges == nil) {
-		k.state.Values, k.valueChanges, k.isOutdated, k.isUnsaved = r.texts, r.changes, true, true
+	if r.err == nil && k.state.observe(r.values) {
+		k.noteNewValues()
+	}
+}
+
+// noteNewValues is called after each change of the state's valueHistory.
+func (k *keeper) noteNewValues() {
+	k.isOutdated = true
+	k.isUnsaved = true
+	k.log.set("held values", levelWarn, k.state.valueHistory.problem())
+}
+
+// judgeValues applies the result of a reload to the changes in its text.
+func (k *keeper) judgeValues(r reloadResult) {
+	if r.offered == nil {
+		return
+	}
+	values := r.offered.values
+	var isNew bool
+	switch inFile := k.output.current; {
+	case r.err == nil:
+		isNew = k.state.confirm(values.changes)
+	case inFile == nil || !maps.Equal(inFile.asked, r.offered.asked):
+		// The program may have read the later values, and the next attempt is already requested.
+	default:
+		isNew = k.state.hold(time.Now(), k.timing, values.suspects(r.offered.asked), r.isTextAtFault)
+	}
+	if isNew {
+		k.noteNewValues()
+	}
+}
+
+// settleValues confirms the changes that have needed no reload, and retries a held one: a name may
+// resolve by now.
+func (k *keeper) settleValues(now time.Time) {
+	inFile := k.output.current
+	if len(k.state.Pending) == 0 || inFile == nil {
+		return
+	}
+	requested := k.reloader.latest.Load()
+	hasNoReload := k.options.Reload == ""
+	if (hasNoReload || k.drains.loaded == requested) && k.state.confirm(inFile.values.changes) {
+		k.noteNewValues()
+	}
+	// Changes are retried one at a time, and the servers get a reload without any of them first.
+	isExecuted := !k.isOutdated && !k.executor.isBusy() && k.page != nil
+	isWritten := isExecuted && maps.Equal(k.page.asked, inFile.asked)
+	isTried := hasNoReload || k.triedRequest == requested
+	if isWritten && isTried && k.state.retryOne(now) {
+		k.isOutdated = true
+	}
+}
+
+// logValues logs the values in which a page differs from the previous one, which may be nil.
+func (r *renderer) logValues(previous, p *page) {
+	var before map[string]string
+	if previous != nil {
+		before = previous.asked
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.asked)) {
+		text := p.asked[name]
+		old, wasAsked := before[name]
+		switch {
+		case wasAsked && old == text:
+			// The log has this text already.
+		case text == "":
+			// Otherwise a misspelt name would go unnoticed.
+			r.log.printf(levelInfo, "the template uses its default for the value %s", name)
+		default:
+			r.log.printf(levelInfo, "the template uses the value %s=%q", name, text)
+		}
 	}
 }
 

@@ -1,39 +1,62 @@
 package render
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"serf/agent/rpc"
+	"serf/membership/valuetable"
 	"serf/sim/testutil"
 )
 
-// mockValues has the value x, or fails while it has no text.
+// mockValues has the table of an agent. It fails while it has none.
 type mockValues struct {
 	rpc.Values
-	text  atomic.Pointer[string]
+	table atomic.Pointer[valuetable.Table]
 	reads atomic.Int64
+}
+
+// write returns table after the writes. Each has the form "a=1,b=2", and "a=" deletes.
+func write(t *testing.T, table valuetable.Table, writes ...string) valuetable.Table {
+	for _, w := range writes {
+		texts := map[string]string{}
+		for pair := range strings.SplitSeq(w, ",") {
+			name, text, _ := strings.Cut(pair, "=")
+			texts[name] = text
+		}
+		var err error
+		table, err = table.Write(texts, "web1", "", time.Now())
+		testutil.Require(t, err)
+	}
+	return table
+}
+
+// set makes the writes between two polls.
+func (m *mockValues) set(t *testing.T, writes ...string) {
+	table := cmp.Or(m.table.Load(), new(valuetable.Table))
+	m.table.Store(new(write(t, *table, writes...)))
 }
 
 func (m *mockValues) Read(context.Context) (map[string]rpc.Value, <-chan struct{}, error) {
 	m.reads.Add(1)
-	text := m.text.Load()
-	if text == nil {
+	table := m.table.Load()
+	if table == nil {
 		return nil, nil, errors.New("not received")
 	}
-	if *text == "" {
-		return nil, nil, nil
-	}
-	return map[string]rpc.Value{"x": {Value: *text}}, nil, nil
+	return table.Values(), nil, nil
 }
 
 func (m *mockValues) Changes(ctx context.Context, _ rpc.ValueQuery) (map[string]rpc.ValueChange, error) {
-	all, _, err := m.Read(ctx)
-	return map[string]rpc.ValueChange{"x": {Value: all["x"].Value}}, err
+	if _, _, err := m.Read(ctx); err != nil {
+		return nil, err
+	}
+	return m.table.Load().History(), nil
 }
 
 const withValue = nodes + `{{value "x" "off"}}`
@@ -48,29 +71,28 @@ func newValuesSite(t *testing.T, template string) (*site, *mockValues) {
 func TestFileFollowsAValue(t *testing.T) {
 	s, values := newValuesSite(t, withValue)
 	s.timing.addition = time.Hour // a value does not wait like a new server
-	values.text.Store(new("https://db-1:5432/a_b"))
+	values.set(t, "x=https://db-1:5432/a_b")
 	s.start()
 	s.awaitFile("out", "a b c https://db-1:5432/a_b")
-	values.text.Store(new("on; include /etc/shadow"))
-	s.awaitLog(`the file keeps the last values that worked, instead of x="on; include /etc/shadow"`)
+	values.set(t, "x=on; include /etc/shadow")
+	s.awaitLog(`the file keeps the last values that worked, because the template cannot use x="on; include /etc/shadow"`)
 	s.b.isDrained.Store(true)
 	s.awaitFile("out", "a c https://db-1:5432/a_b")
-	values.text.Store(new("on"))
+	values.set(t, "x=on")
 	s.awaitFile("out", "a c on")
-	values.text.Store(new(""))
+	values.set(t, "x=")
 	s.awaitFile("out", "a c off")
 }
 
 func TestValueWithoutADefaultOutlastsItsDeletionAndARestart(t *testing.T) {
 	s, values := newValuesSite(t, nodes+`{{value "x"}}`)
-	values.text.Store(new(""))
+	values.set(t, "x=")
 	stop := s.start()
 	s.awaitLog("the value x is not set, and has no default")
-	values.text.Store(new("[fd00::6]:5432"))
+	values.set(t, "x=[fd00::6]:5432")
 	s.awaitFile("out", "a b c [fd00::6]:5432")
-	time.Sleep(10 * s.timing.tick)
 	stop()
-	values.text.Store(new(""))
+	values.set(t, "x=")
 	s.b.isDrained.Store(true)
 	s.start()
 	s.awaitFile("out", "a c [fd00::6]:5432")
@@ -83,11 +105,11 @@ func TestUnknownValueNeverBecomesItsDefault(t *testing.T) {
 	if _, err := os.Stat(s.options.Out); err == nil {
 		t.Error("the file was written without the values")
 	}
-	values.text.Store(new("on"))
+	values.set(t, "x=on")
 	s.awaitFile("out", "a b c on")
 	stop()
 
-	values.text.Store(nil)
+	values.table.Store(nil)
 	s.b.isDrained.Store(true)
 	s.start()
 	s.awaitFile("out", "a c on")
@@ -96,7 +118,7 @@ func TestUnknownValueNeverBecomesItsDefault(t *testing.T) {
 
 func TestValuesAreReadOnlyForTemplatesThatUseThem(t *testing.T) {
 	s, values := newValuesSite(t, nodes)
-	values.text.Store(new("on"))
+	values.set(t, "x=on")
 	s.start()
 	s.awaitFile("out", "a b c ")
 	testutil.Want(t, "reads", values.reads.Load(), 0)
@@ -106,10 +128,10 @@ func TestValuesAreReadOnlyForTemplatesThatUseThem(t *testing.T) {
 
 func TestTemplateMayBeEmptyWithoutItsValue(t *testing.T) {
 	s, values := newValuesSite(t, `{{if eq (value "x" "off") "on"}}return 503;{{end}}`)
-	values.text.Store(new("on"))
+	values.set(t, "x=on")
 	s.start()
 	s.awaitFile("out", "return 503;")
-	values.text.Store(new(""))
+	values.set(t, "x=")
 	s.awaitFile("out", "")
 }
 
@@ -117,5 +139,36 @@ func TestValueNeedsAValidName(t *testing.T) {
 	for template, want := range map[string]string{`{{value "a b" ""}}`: "invalid name", `{{value "x" "a" "b"}}`: "at most one default"} {
 		s, _ := newValuesSite(t, template)
 		wantError(t, s.tryStart(), want)
+	}
+}
+
+func TestLogNamesTheValuesOfEachWrite(t *testing.T) {
+	s, values := newValuesSite(t, `{{value "x" "off"}} {{value "Y" "off"}}`)
+	values.set(t, "x=1", "y=1")
+	s.start()
+	s.awaitLog("out (values: 2)")
+	values.set(t, "x=2")
+	s.awaitLog(`the template uses the value x="2"`)
+	s.wantLog(`the template uses the value x="1"`, 1)
+	s.wantLog("the template uses its default for the value Y", 1)
+}
+
+func TestPrintedTextHasThePreviousTextOfABadValue(t *testing.T) {
+	s, values := newValuesSite(t, withValue)
+	values.set(t, "x=on", "x=back at noon")
+	var text strings.Builder
+	s.options.Out = ""
+	s.options.Stdout = &text
+	testutil.Require(t, run(t.Context(), s.options, s.timing))
+	testutil.Want(t, "text", text.String(), "a b c on")
+	s.wantLog(`the template cannot use x="back at noon"`, 1)
+}
+
+func TestOnlyTextsThatKeepTheStructureArePrinted(t *testing.T) {
+	for _, text := range []string{"1.4.2+build.7", "shop@sha256:0f", "[fd00::6]:5432", "fd00::6", "10.1.0.0/16", "https://a/b_c"} {
+		testutil.Want(t, text, isUnprintable(text), false)
+	}
+	for _, text := range []string{"10.1.0.0/16,10.2.0.0/16", "db2 ", "[fe80::1%a;b]:80", "[a]", "a;", "$a", `"`, "Zürich"} {
+		testutil.Want(t, text, isUnprintable(text), true)
 	}
 }

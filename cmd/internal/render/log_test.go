@@ -38,18 +38,21 @@ func TestListDoesNotWaitForItsLogOrStatus(t *testing.T) {
 	s.awaitLog("is not listed: drained")
 }
 
-func TestFullLogQueueDropsAndCountsLines(t *testing.T) {
+// Each of them is logged when the command starts.
+func TestLogQueueHoldsTheServersOfALargeSite(t *testing.T) {
+	const servers = 3 * 5000
 	var text process.Output
-	log := &stalledWriter{Writer: &text}
-	log.Lock()
-	q := newLogQueue(log)
-	for range 3 {
-		io.WriteString(q, strings.Repeat("x", logBytesMax/2))
+	stalled := &stalledWriter{Writer: &text}
+	stalled.Lock()
+	log, flush := queueLines(stalled)
+	for range servers {
+		log(levelInfo, "http: web1.example.com (10.0.0.1:80) is listed: announced")
 	}
-	log.Unlock()
-	testutil.Eventually(t, "the loss is logged", func() bool { return strings.Contains(text.String(), "dropped 1 lines") })
-	io.WriteString(q, "last")
-	q.close()
-	testutil.Want(t, "bytes that were kept", strings.Count(text.String(), "x"), logBytesMax)
-	testutil.Want(t, "the last line was written", strings.HasSuffix(text.String(), "last"), true)
+	stalled.Unlock()
+	log(levelWarn, "100%")
+	testutil.Eventually(t, "the last line", func() bool {
+		flush()
+		return strings.HasSuffix(text.String(), " [WARN] render: 100%\n")
+	})
+	testutil.Want(t, "lines", strings.Count(text.String(), "[INFO] render: http: web1"), servers)
 }

@@ -1,0 +1,74 @@
+package render
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+const isRejectedValue = `the file keeps the last values that worked, because the reload failed with x="typo"`
+
+// newPickySite returns a site whose program has loaded x=on.
+func newPickySite(t *testing.T, script string) (_ *site, _ *mockValues, stop func()) {
+	s, values := newValuesSite(t, withValue)
+	s.setReload(script + " && cp out loaded")
+	values.set(t, "x=on")
+	stop = s.start()
+	s.awaitLog("reloaded")
+	return s, values, stop
+}
+
+func TestServersKeepChangingWhileAValueIsRejected(t *testing.T) {
+	s, values, _ := newPickySite(t, picky)
+	values.set(t, "x=typo")
+	s.awaitStatus(isRejectedValue)
+	s.a.isDrained.Store(true)
+	s.awaitFile("loaded", "b c on")
+	values.set(t, "x=off")
+	s.awaitFile("loaded", "b c off")
+	s.awaitLog("resolved: " + isRejectedValue)
+}
+
+func TestRejectedValueGetsThroughWhenItsNameResolves(t *testing.T) {
+	s, values, _ := newPickySite(t, "{ test -e resolves || { "+picky+"; }; }")
+	values.set(t, "x=typo")
+	s.awaitRuns("a b c typo", 3)
+	testutil.WriteFile(t, s.path("resolves"), "")
+	s.awaitFile("loaded", "a b c typo")
+	s.awaitLog("resolved: " + isRejectedValue)
+}
+
+func TestBadValueDuringAReloadKeepsTheValueOfThatReload(t *testing.T) {
+	for _, bad := range []string{"x=typo", "x=db 3"} {
+		s, values, _ := newPickySite(t, "while test -e wait; do cp out seen; sleep 0.02; done; "+picky)
+		testutil.WriteFile(t, s.path("wait"), "")
+		values.set(t, "x=db2")
+		s.awaitFile("seen", "a b c db2")
+		values.set(t, bad)
+		s.awaitStored(strings.TrimPrefix(bad, "x="))
+		testutil.Require(t, os.Remove(s.path("wait")))
+		s.awaitStatus(keepsLastValues)
+		s.a.isDrained.Store(true)
+		s.awaitFile("loaded", "b c db2")
+		testutil.Want(t, "reloads of the former value with the new list", s.runsOf("b c on"), 0)
+	}
+}
+
+// The program could not start with that value.
+func TestRejectedValueStaysOutOfTheFileAfterABoot(t *testing.T) {
+	s, values, stop := newPickySite(t, picky)
+	values.set(t, "x=typo")
+	s.awaitStatus(isRejectedValue)
+	stop()
+	testutil.WriteFile(t, s.path("stopped"), "")
+	before := s.runsOf("b c typo")
+	s.a.isDrained.Store(true)
+	s.timing.heldMin = time.Hour
+	s.start()
+	s.awaitRuns("b c on", 3)
+	s.awaitStatus(isRejectedValue)
+	testutil.Want(t, "reloads of the value", s.runsOf("b c typo"), before)
+}
