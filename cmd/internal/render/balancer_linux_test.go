@@ -45,7 +45,7 @@ frontend list
   http-request return status 200 content-type text/plain string "` + nodes + `"
 backend web
 {{- range service "http"}}
-  server {{.ID}} {{.HostPort}}
+  server {{.ID}} {{.HostPort}} {{value "option" ""}}
 {{- end}}
 `
 	// nginxFiles keeps nginx in the folder of its flag -p. As root, it would otherwise change the
@@ -57,7 +57,7 @@ backend web
 events {}
 http {
   ` + nginxFiles + `
-  upstream web { {{range service "http"}}server {{.HostPort}}; {{end}}}
+  upstream web { {{range service "http"}}server {{.HostPort}} {{value "option" ""}}; {{end}}}
   server { listen 127.0.0.1:PORT; return 200 "` + nodes + `"; }
   include DIR/gate;
 }
@@ -76,6 +76,7 @@ var programs = map[string]program{
 type balancer struct {
 	*site
 	program
+	values           *mockValues
 	network, address string
 	opensAt          atomic.Pointer[time.Time]
 }
@@ -83,7 +84,9 @@ type balancer struct {
 func newBalancer(t *testing.T, p program) *balancer {
 	_, err := exec.LookPath(strings.Fields(p.command)[0])
 	testutil.SkipIfHostLacks(t, err)
-	b := &balancer{site: newSite(t), program: p}
+	b := &balancer{program: p}
+	b.site, b.values = newValuesSite(t, nodes)
+	b.values.set(t)
 	dir := testutil.ShortTempDir(t)
 	b.options.Out = dir + "/out"
 	b.network, b.address = "unix", b.path("socket")
@@ -169,16 +172,21 @@ func (b *balancer) served() string {
 	return string(body)
 }
 
+// lastList returns the servers that are not drained.
+func (b *balancer) lastList() (list string) {
+	for _, w := range []*web{&b.a, &b.b, &b.c} {
+		if !w.isDrained.Load() {
+			list += w.member.Name + " "
+		}
+	}
+	return list
+}
+
 // awaitLastList waits until the command claims that the program has the present list, and checks
 // that. The command is idle then, so a wrong list would stay.
 func (b *balancer) awaitLastList() {
 	b.t.Helper()
-	want := ""
-	for _, w := range []*web{&b.a, &b.b, &b.c} {
-		if !w.isDrained.Load() {
-			want += w.member.Name + " "
-		}
-	}
+	want := b.lastList()
 	testutil.Eventually(b.t, "the reload of "+want, func() bool {
 		content, _ := os.ReadFile(b.options.Out)
 		log := b.log.String()
@@ -199,8 +207,8 @@ func TestBalancersEndWithTheLastList(t *testing.T) {
 	}
 }
 
-// play draws changes, typos, slow loads and restarts of either side. A slow load outlasts the wait
-// for a new child about half of the time.
+// play draws changes, typos in the template or a value, slow loads and restarts of either side. A
+// slow load outlasts the wait for a new child about half of the time.
 func (b *balancer) play(r *rand.Rand) {
 	const childTimeout = 30 * moment
 	b.timing.childTimeout = childTimeout
@@ -213,7 +221,7 @@ func (b *balancer) play(r *rand.Rand) {
 	testutil.Require(b.t, err)
 	stop := b.start()
 	for round := range 3 {
-		hasTypo := false
+		var hasTypo, hasBadValue bool
 		for range 1 + r.IntN(5) {
 			switch r.IntN(8) {
 			case 0, 1, 2:
@@ -222,12 +230,15 @@ func (b *balancer) play(r *rand.Rand) {
 				stop()
 				stop = b.start()
 			case 5:
-				if !hasTypo { // otherwise the program could start during a retry
+				if !hasTypo && !hasBadValue { // otherwise the program could start during a retry
 					b.restart()
 				}
 			case 6:
 				hasTypo = true
 				b.edit(withTypo(good))
+			case 7:
+				hasBadValue = true
+				b.values.set(b.t, fmt.Sprint("option=typo", round))
 			}
 			change()
 			time.Sleep(upTo(childTimeout / 2))
@@ -241,8 +252,18 @@ func (b *balancer) play(r *rand.Rand) {
 				return strings.Contains(string(content), mark)
 			})
 		}
+		if hasBadValue {
+			b.correctValue()
+		}
 		b.awaitLastList()
 	}
+}
+
+// correctValue deletes a rejected value, after the servers have reached the program in spite of it.
+func (b *balancer) correctValue() {
+	b.awaitStatus("the reload failed with option=")
+	testutil.Eventually(b.t, "the program serves the list without the value", func() bool { return b.served() == b.lastList() })
+	b.values.set(b.t, "option=")
 }
 
 // restart restarts the program. As under a service manager, no reload command runs meanwhile.
@@ -297,6 +318,57 @@ func TestBalancersStartAfterATypoAndAReboot(t *testing.T) {
 			b.awaitLastList()
 		})
 	}
+}
+
+// On a new host, the command may start first. Its reloads then fail, but the file must stay.
+func TestBalancersStartAfterTheFirstFailedReloads(t *testing.T) {
+	for _, name := range []string{"HAProxy", "nginx"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBalancer(t, programs[name])
+			b.halt()
+			testutil.Require(t, os.Remove(b.options.Out))
+			testutil.Require(t, os.Remove(statePath(b.options.Out)))
+			b.setReload("test -e out || touch lacked; " + b.options.Reload)
+			b.start()
+			b.awaitStatus("cannot reload")
+			b.restart()
+			b.awaitLastList()
+			_, err := os.Stat(b.path("lacked"))
+			testutil.Want(t, "the file was never missing", os.IsNotExist(err), true)
+		})
+	}
+}
+
+// Caddy has no pid file.
+func TestCaddyAcceptsTheFileAfterATypoWithADrain(t *testing.T) {
+	_, err := exec.LookPath("caddy")
+	testutil.SkipIfHostLacks(t, err)
+	const template = "http://127.0.0.1:1 {\n respond \"" + nodes + "\"\n {{value \"directive\" \"\"}}\n}\n"
+	// The command of a reload begins with this step, and so does a start.
+	const adapt = "HOME=$PWD caddy adapt --adapter caddyfile --config out >adapted"
+	s, values := newValuesSite(t, template)
+	values.set(t)
+	s.setReload(adapt + " && cp out loaded")
+	s.timing.heldMin = time.Hour
+	s.timing.rejectedMax = time.Hour
+	stop := s.start()
+	s.awaitLog("reloaded")
+
+	s.a.isDrained.Store(true)
+	values.set(t, "directive=typo")
+	s.awaitStatus("the reload failed with directive=")
+	s.b.isDrained.Store(true)
+	const loaded = "http://127.0.0.1:1 {\n respond \"c \"\n \n}\n"
+	s.awaitFile("loaded", loaded)
+	stop()
+
+	s.b.isDrained.Store(false)
+	testutil.WriteFile(t, s.options.Template, template+"typo {")
+	stop = s.start()
+	s.awaitStatus(isRestored)
+	stop()
+	wantFile(t, s.options.Out, loaded)
 }
 
 func TestHAProxyWithoutAMasterIsReloadedOncePerChange(t *testing.T) {

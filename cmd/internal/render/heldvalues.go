@@ -31,6 +31,9 @@ type pendingChange struct {
 
 	// retryAt is zero unless the change is held, which keeps it from the template.
 	retryAt time.Time
+	// wasStored reports a change from before the start. The file that was found may have it already,
+	// and then proves nothing by failing too.
+	wasStored bool
 }
 
 func (c *pendingChange) isHeld() bool { return !c.retryAt.IsZero() }
@@ -204,12 +207,11 @@ func (h *valueHistory) confirm(loaded []*pendingChange) (isNew bool) {
 	return isNew
 }
 
-// hold takes the changes that may have made a reload fail, and reports whether it holds any of them.
-// isProven reports that the program has loaded the previous file instead.
-func (h *valueHistory) hold(now time.Time, t timing, suspects []*pendingChange, isProven bool) (isNew bool) {
+// hold takes the changes that may have caused the failure r, and reports whether it holds any of them.
+func (h *valueHistory) hold(now time.Time, t timing, suspects []*pendingChange, r reloadResult) (isNew bool) {
 	for _, c := range suspects {
 		// A program that is stopped proves nothing, but could not start with a text that it has rejected.
-		isAtFault := isProven || c.Failures > 0
+		isAtFault := r.isTextAtFault || c.Failures > 0 || (c.wasStored && r.wasRunning)
 		if isAtFault && !c.isHeld() && slices.Contains(h.Pending, c) {
 			c.Failures++
 			c.retryAt = now.Add(retryDelay(t, c.Failures))
@@ -236,6 +238,7 @@ func retryDelay(t timing, failures int) time.Duration {
 // start, because the file has the rejected text during a retry.
 func (h *valueHistory) holdStored(now time.Time, t timing) {
 	for _, c := range h.Pending {
+		c.wasStored = true
 		if c.Failures > 0 {
 			c.retryAt = now.Add(t.boot)
 		}

@@ -44,7 +44,7 @@ func (h *valuesHost) reload() bool {
 	}
 	h.tried = append(h.tried, string(p.text))
 	if strings.Contains(string(p.text), "typo") {
-		return h.hold(h.now, defaultTiming, p.values.suspects(p.asked), true)
+		return h.hold(h.now, defaultTiming, p.values.suspects(p.asked), reloadResult{isTextAtFault: true})
 	}
 	h.loaded = string(p.text)
 	return h.confirm(p.values.changes)
@@ -163,7 +163,7 @@ func TestStoppedProgramHoldsOnlyAValueThatItHasRejected(t *testing.T) {
 	h := newValuesHost(t, `{{value "x"}} {{value "y"}}`)
 	h.play([]string{"x=1|y=1", "x=typo", "y=2..."})
 	h.retryAll()
-	h.hold(h.now, defaultTiming, h.Pending, false)
+	h.hold(h.now, defaultTiming, h.Pending, reloadResult{})
 	testutil.WantEqual(t, "values", h.offered().texts(), map[string]string{"x": "1", "y": "2"})
 }
 

@@ -66,6 +66,7 @@ type reloadResult struct {
 	offered *content // the text of the attempt; nil if it had none, or is in progress
 	// isTextAtFault reports that the program has loaded the previous file after it rejected a later one.
 	isTextAtFault bool
+	wasRunning    bool // the process in the pid file was running when the attempt began
 }
 
 func newReloader(o Options, t timing) *reloader {
@@ -96,6 +97,7 @@ func (r *reloader) serve(ctx context.Context) {
 			r.forgetLateLoads()
 		}
 		result.request = latest
+		result.wasRunning = r.isRunning()
 		result.offered, result.err = r.attempt(ctx)
 		result.isTextAtFault = r.file.knownCause() == causeText
 		if ctx.Err() != nil {

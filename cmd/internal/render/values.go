@@ -157,7 +157,7 @@ func (k *keeper) judgeValues(r reloadResult) {
 	case inFile == nil || !maps.Equal(inFile.asked, r.offered.asked):
 		// The program may have read the later values, and the next attempt is already requested.
 	default:
-		isNew = k.state.hold(time.Now(), k.timing, values.suspects(r.offered.asked), r.isTextAtFault)
+		isNew = k.state.hold(time.Now(), k.timing, values.suspects(r.offered.asked), r)
 	}
 	if isNew {
 		k.noteNewValues()

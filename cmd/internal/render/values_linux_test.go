@@ -72,3 +72,22 @@ func TestRejectedValueStaysOutOfTheFileAfterABoot(t *testing.T) {
 	s.awaitStatus(isRejectedValue)
 	testutil.Want(t, "reloads of the value", s.runsOf("b c typo"), before)
 }
+
+// The file that is found has the value already, so the program rejects that file too.
+func TestValueIsHeldAfterARestartDuringItsReload(t *testing.T) {
+	s, values := newValuesSite(t, withValue)
+	s.options.PIDFile = s.path("pid")
+	s.startMaster()
+	s.setReload("if test -e hang; then cp out seen; sleep 1000; fi; " + picky + " && cp out loaded && echo start >orders")
+	values.set(t, "x=on")
+	stop := s.start()
+	s.awaitLog("reloaded")
+	testutil.WriteFile(t, s.path("hang"), "")
+	values.set(t, "x=typo")
+	s.awaitFile("seen", "a b c typo")
+	stop()
+	testutil.Require(t, os.Remove(s.path("hang")))
+	s.a.isDrained.Store(true)
+	s.start()
+	s.awaitFile("loaded", "b c on")
+}
