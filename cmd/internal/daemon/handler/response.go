@@ -11,7 +11,8 @@ import (
 )
 
 // respondWithOutput responds to the query of j with output, unless it is empty. Only the first
-// response counts. If the output is too large, the response is a text that says so.
+// response counts. Output that is too large is only logged, because the sender would take any
+// replacement for the script's output.
 func (h *Handlers) respondWithOutput(script string, j *job, output *tail, o *Options) {
 	if output.total == 0 {
 		return
@@ -21,10 +22,6 @@ func (h *Handlers) respondWithOutput(script string, j *job, output *tail, o *Opt
 		return
 	}
 	h.counters.responsesFailed.Add(1)
-	if errors.Is(err, eventbus.ErrTooLarge) {
-		// The first error is logged below.
-		_ = h.member.Respond(h.ctx, j.event.QueryID(), tooLargeText(output.total))
-	}
 	hint := ""
 	switch {
 	case errors.Is(err, eventbus.ErrResponded):
@@ -92,11 +89,6 @@ func truncateStart(kept []byte, total int64, room int) []byte {
 		kept = kept[1:]
 	}
 	return append(omittedText(total-int64(len(kept))), kept...)
-}
-
-// tooLargeText returns the response that replaces an output of total bytes.
-func tooLargeText(total int64) []byte {
-	return fmt.Appendf(nil, "[response too large: %d bytes]\n", total)
 }
 
 func omittedText(n int64) []byte { return fmt.Appendf(nil, "[%d bytes left out]\n", n) }

@@ -85,7 +85,7 @@ func limitResponses(n int) func([]byte) error {
 	}
 }
 
-func TestLargeResponseIsReplacedOrTruncated(t *testing.T) {
+func TestLargeResponseIsOmittedOrTruncated(t *testing.T) {
 	const warn = "[WARN] agent: Failed to respond to query 'query: q': failed to respond to key query: "
 	for _, tt := range []struct {
 		name, payload string
@@ -94,12 +94,12 @@ func TestLargeResponseIsReplacedOrTruncated(t *testing.T) {
 		want, log     string
 	}{
 		{"fits", "echo x", 100, false, "x\n", ""},
-		{"too large", "seq 1 50", 100, false, "[response too large: 141 bytes]\n", " (141 bytes from script '/bin/sh'; set handler_answer_truncate to send only the end)"},
+		{"too large", "seq 1 50", 100, false, "", " (141 bytes from script '/bin/sh'; set handler_answer_truncate to send only the end)"},
 		{"cut", "seq 1 50", 100, true, "[82 bytes left out]\n1\n32\n33\n34\n35\n36\n37\n38\n39\n40\n41\n42\n43\n44\n45\n46\n47\n48\n49\n50\n", ""},
 		{"no room for any", "seq 1 50", 21, true, "", ""},
-		{"too large with its header", "seq 1 30", 100, false, "[response too large: 81 bytes]\n", "(81 bytes from script '/bin/sh' plus a header of 20 bytes; "},
-		{"exactly the limit", "yes | head -c 65536", 1 << 16, false, "[response too large: 65536 bytes]\n", "(65536 bytes from script '/bin/sh' plus a header of 20 bytes; "},
-		{"more than is kept", "yes 123 | head -c 70000", 1 << 20, false, "[response too large: 70000 bytes]\n", "response exceeds limit of 65536 bytes (70000 bytes"},
+		{"too large with its header", "seq 1 30", 100, false, "", "(81 bytes from script '/bin/sh' plus a header of 20 bytes; "},
+		{"exactly the limit", "yes | head -c 65536", 1 << 16, false, "", "(65536 bytes from script '/bin/sh' plus a header of 20 bytes; "},
+		{"more than is kept", "yes 123 | head -c 70000", 1 << 20, false, "", "response exceeds limit of 65536 bytes (70000 bytes"},
 	} {
 		w := start(t, Options{AnswerTruncate: tt.truncate}, "/bin/sh")
 		w.respondErr = limitResponses(tt.limit)
@@ -108,7 +108,7 @@ func TestLargeResponseIsReplacedOrTruncated(t *testing.T) {
 		if got := w.response(); got != tt.want {
 			t.Errorf("%s: answer %q, want %q", tt.name, got, tt.want)
 		}
-		warned := tt.want == "" || strings.HasPrefix(tt.want, "[response too large: ")
+		warned := tt.want == ""
 		if log := w.logText(); !strings.Contains(log, tt.log) || strings.Contains(log, warn) != warned {
 			t.Errorf("%s: log\n%s", tt.name, log)
 		}
