@@ -41,13 +41,13 @@ var successes = []string{
 	"members", "members -detailed -strict -remembered", "members -columns=name", "members -name=nope -role=x -status=nope -tag a=b -format=json",
 	"monitor", "monitor -log-level=debug -event=user -format=json", "monitor -no-log -text-payload", "monitor -no-events -reconnect",
 	"prune -dry-run -tag port_ok=1 LISTER", "prune LISTER",
-	"query up", "query -format=json -no-ack -node=nope -tag a=b -relay-factor=1 -timeout=1ms -wait -payload-file=- up",
+	"query up", "query -node=nope -timeout=1ms up", "query -format=json -no-ack -node=nope -tag a=b -relay-factor=1 -timeout=1ms -wait -payload-file=- up",
 	"reachability", "reachability -verbose", "reachability -format=json",
 	"rtt n1", "rtt -all", "rtt -format=json n1 n1",
 	"run -all -batch=1 -keep-going -timeout=1m -payload-file=- ok",
 	"run -dry-run -node=n1 -name=n1 -status=alive -tag port_ok=1 -identity=DIR -wait-healthy=1m -format=json ok",
 	"run -service=ok -expect=1 -drain=1ms -wait-healthy=1m -healthy-for=0 -follow ok", "run -all -stop ok",
-	"tags -set a=b -delete c", "tags -list", "tags -format=json -list",
+	"tags -set a=b -delete c", "tags -set drain_timeout=30", "tags -delete drain_timeout", "tags -list", "tags -format=json -list",
 	"values -set a=b", "values", "values -get a -format=json", "values -delete a",
 	"version", "version -format=json",
 	"watch -interval=1h -tag role=web",
@@ -85,13 +85,10 @@ func TestSuccessfulCommandsPrintNothingOnStandardError(t *testing.T) {
 	}
 }
 
-var unknownNope = regexp.MustCompile(`^warning: unknown member "nope" .*\n`)
-
-// exceptWarnings returns standard error without the warnings that successes cause on purpose: that
-// the agent is alone for "serf keys", and that it does not know the name "nope".
+// exceptWarnings returns standard error without the warning that the manual promises after a
+// success: that the agent is alone for "serf keys".
 func exceptWarnings(errs *bytes.Buffer) string {
-	text := strings.TrimPrefix(errs.String(), "warning: a is not set; run serf values to list all values\n") // a repeated deletion
-	return unknownNope.ReplaceAllString(strings.TrimPrefix(text, aloneWarning+"\n"), "")
+	return strings.TrimPrefix(errs.String(), aloneWarning+"\n")
 }
 
 func usesFlag(lines []string, command, name string) bool {

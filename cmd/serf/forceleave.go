@@ -27,8 +27,8 @@ func (p *program) forceLeaveCommand() *cli.Command {
 	}
 }
 
-// forceLeave prints nothing after a success, like HashiCorp Serf. It warns on standard error if it
-// prunes an alive member, or if the agent does not know the name.
+// forceLeave prints nothing after a success, like HashiCorp Serf. The exception is a warning that
+// the agent has not joined, because the command may then have had no effect.
 func (p *program) forceLeave(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return usageFailure("A node name must be specified to force leave.")
@@ -56,14 +56,13 @@ func (p *program) forceLeave(c *cli.Context) error {
 	}
 	if prune && before.Status == "alive" {
 		// Scripts that shrink a cluster prune a member first and stop it afterwards.
-		fmt.Fprintf(p.stderr, "warning: %q was alive and will remain a member if its agent is still running; "+
-			"run serf leave on its host, or stop the agent, then run this command again\n", node)
+		p.warn(fmt.Sprintf("%q was alive and will remain a member if its agent is still running; "+
+			"run serf leave on its host, or stop the agent, then run this command again", node))
 	} else if known {
 		p.hint(forceLeaveHint(node, before, prune))
 	} else if !wasMissing(c, client, stats) {
 		// It may have failed before this agent joined, and "serf keys" may have named it.
-		warning := unknownNameWarning(node, stats, "the command takes effect only on members and server lists that have this name")
-		fmt.Fprintln(p.stderr, p.hidden.Hide(warning))
+		p.warn(unknownNameWarning(node, stats, "the command takes effect only on members and server lists that have this name"))
 	}
 	if c.String("format") == "text" {
 		return nil

@@ -40,6 +40,16 @@ func (p *program) printHints(status int) {
 	}
 }
 
+// warn prints a warning immediately on a terminal. A script gets it as a hint, and so only after a
+// failure, because cron mails whatever a successful command writes to standard error.
+func (p *program) warn(text string) {
+	if !p.interactive() {
+		p.hint(text)
+		return
+	}
+	fmt.Fprintln(p.stderr, "warning: "+p.hidden.Hide(text))
+}
+
 // progress prints a line for a user who waits, if there is a terminal.
 func (p *program) progress(text string) {
 	if p.interactive() {

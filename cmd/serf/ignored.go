@@ -33,11 +33,7 @@ func (p *program) warnOfIgnored(c *cli.Context, args []string) {
 
 func (p *program) warnOfEach(warnings []string) {
 	for _, text := range warnings {
-		if p.interactive() {
-			fmt.Fprintln(p.stderr, "warning: "+p.hidden.Hide(text))
-		} else {
-			p.hint(text)
-		}
+		p.warn(text)
 	}
 }
 

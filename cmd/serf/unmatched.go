@@ -36,8 +36,11 @@ func matchesStatus(expr string) bool {
 }
 
 // explainSilence explains why members may not have responded to the query q. responded contains the
-// names of those that did. Scripts get only the warnings about unknown names.
+// names of those that did.
 func (p *program) explainSilence(c *cli.Context, client *rpc.Client, q rpc.QueryParams, responded map[string]bool) {
+	if !p.interactive() {
+		return // a script would not get the explanation
+	}
 	silent := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(q.Nodes))), func(name string) bool { return responded[name] })
 	members, err := membersNamed(c, client, silent...)
 	if err != nil {
@@ -50,12 +53,12 @@ func (p *program) explainSilence(c *cli.Context, client *rpc.Client, q rpc.Query
 	for _, name := range silent {
 		switch m, known := members[name]; {
 		case !known:
-			fmt.Fprintln(p.stderr, p.hidden.Hide(unknownNameWarning(name, stats(), "see serf members")))
+			p.warn(unknownNameWarning(name, stats(), "see serf members"))
 		case m.Status != "alive":
 			p.hint(fmt.Sprintf("%q cannot respond because it is %s", name, m.Status))
 		}
 	}
-	if p.interactive() && len(responded) == 0 && len(q.Tags) > 0 && !anyTagged(c, client, q.Tags) {
+	if len(responded) == 0 && len(q.Tags) > 0 && !anyTagged(c, client, q.Tags) {
 		p.hint("no live member has matching tags; see serf members")
 	}
 }
@@ -115,5 +118,5 @@ func unknownNameWarning(name string, stats map[string]map[string]string, advice 
 	if doubt, _ := viewDoubt(stats["view"]); doubt != "" {
 		advice = "its member list may be incomplete, because it is " + doubt
 	}
-	return fmt.Sprintf("warning: unknown member %q on this agent; %s", name, advice)
+	return fmt.Sprintf("unknown member %q on this agent; %s", name, advice)
 }

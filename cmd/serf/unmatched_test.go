@@ -80,7 +80,7 @@ func (*forgetful) Members() []*eventbus.Member { return nil }
 
 func (f *forgetful) Stats() map[string]map[string]string { return f.stats }
 
-func TestUnknownNamesAreReportedEverywhere(t *testing.T) {
+func TestUnknownNamesAreReportedOnATerminal(t *testing.T) {
 	type stats = map[string]map[string]string
 	const unknown = `warning: unknown member "db" on this agent; `
 	const seeList, onlyOthers = unknown + "see serf members\n", unknown + "the command takes effect only on members and server lists that have this name\n"
@@ -97,8 +97,10 @@ func TestUnknownNamesAreReportedEverywhere(t *testing.T) {
 		for args, want := range map[string]string{"query -node=db -node=db up": tt.query, "force-leave db": tt.forceLeave} {
 			for _, terminal := range []bool{false, true} {
 				out, errs, status := runOn(addr, terminal, strings.Fields(args)...)
-				if terminal {
-					errs, _, _ = strings.Cut(errs, "hint: check whether all members received it")
+				errs, _, _ = strings.Cut(errs, "hint: check whether all members received it")
+				want := want
+				if !terminal {
+					want = "" // cron would send an email
 				}
 				if status != 0 || errs != want || strings.Contains(out, "db") {
 					t.Errorf("%s: serf %s: got status %d, %q and %q, want %q", name, args, status, out, errs, want)
@@ -109,7 +111,8 @@ func TestUnknownNamesAreReportedEverywhere(t *testing.T) {
 }
 
 func TestSilentMembersAreNotUnknown(t *testing.T) {
-	_, errs, _ := runOn(fakeAgent(t, rpc.ServerConfig{}), false, "query", "-node=db", "-node=old", "-node=we", "-node=web1", "none")
+	_, errs, _ := runOn(fakeAgent(t, rpc.ServerConfig{}), true, "query", "-node=db", "-node=old", "-node=we", "-node=web1", "none")
+	errs, _, _ = strings.Cut(errs, "hint: ")
 	testutil.Want(t, "standard error", errs, "warning: unknown member \"we\" on this agent; see serf members\n")
 }
 

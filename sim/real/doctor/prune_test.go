@@ -10,11 +10,11 @@ import (
 	"serf/sim/real/process"
 )
 
-func TestPruneOfARunningMemberWarns(t *testing.T) {
+func TestPruneOfARunningMemberCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	m := w.start(2)
-	if r := m[0].Run(w, "force-leave", "-prune", "n2"); r.Status != 0 || r.Stdout != "" || !strings.Contains(r.Stderr, `"n2" was alive and will remain a member`) {
+	if r := m[0].Run(w, "force-leave", "-prune", "n2"); r.Status != 0 || r.Stdout+r.Stderr != "" {
 		t.Fatalf("got %+v", r)
 	}
 	w.AwaitAgreement()

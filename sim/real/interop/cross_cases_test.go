@@ -67,7 +67,7 @@ var crossCases = []crossCase{
 	{"query -timeout=1s up payload", "order"},
 	{"query -timeout=1s -no-ack up", "order"},
 	{"query -timeout=1s -node OTHER up", "order"},
-	{"query -timeout=1s -node nope up", "unknown-member"},
+	{"query -timeout=1s -node nope up", ""},
 	{"query -timeout=1s -tag role=^we up", "order"},
 	{"query -timeout=1s -tag role=none up", ""},
 	{"query -timeout=1s -relay-factor=2 up", "order"},
@@ -124,8 +124,8 @@ var crossCases = []crossCase{
 	{"keys -list=false", "help hint"},
 
 	{"force-leave GONE", ""},
-	{"force-leave -prune GONE", "unknown-member"},
-	{"force-leave nope", "unknown-member"},
+	{"force-leave -prune GONE", ""},
+	{"force-leave nope", ""},
 	{"force-leave a b", "help hint"},
 	{"force-leave", "help hint"},
 
@@ -144,7 +144,7 @@ var crossCases = []crossCase{
 	{"tags -delete ''", ""},
 	{"keys -install ''", "help hint"},
 	{"rtt '' ''", "hint"},
-	{"force-leave ''", "unknown-member"},
+	{"force-leave ''", ""},
 }
 
 // offlineCases need no agent.

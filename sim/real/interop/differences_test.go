@@ -41,12 +41,6 @@ var intendedDifferences = map[string]difference{
 		us.stderr = strings.TrimPrefix(us.stderr, "warning: failed members will miss this change and may be locked out: gone\n")
 		return them, us
 	}},
-	"unknown-member": {"this program warns of a name that the agent does not know", func(them, us outcome) (outcome, outcome) {
-		if strings.HasPrefix(us.stderr, "warning: unknown member ") {
-			_, us.stderr, _ = strings.Cut(us.stderr, "\n")
-		}
-		return them, us
-	}},
 	"role": {"HashiCorp Serf prints the warning about -role even before JSON, which makes it invalid",
 		inStdout(func(s string) string {
 			return strings.TrimPrefix(s, "Deprecation warning: 'Role' has been replaced with 'Tags'\n")
