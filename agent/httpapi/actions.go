@@ -4,15 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
-	"io"
+	"fmt"
 	"maps"
 	"mime"
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"serf/agent"
@@ -49,28 +49,45 @@ func withLimit(err error, key string) error {
 	return err
 }
 
-// decode reads a JSON body into v and rejects unknown fields.
+// decode reads a JSON body into v. It rejects unknown fields, repeated keys and text that is not
+// UTF-8, because a tag in Latin-1 would otherwise be stored with other letters.
 func decode(r *http.Request, v any) error {
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if kind != "application/json" && kind != "application/merge-patch+json" {
 		return fail(http.StatusUnsupportedMediaType, "wrong_type", "want Content-Type: application/json")
 	}
-	d := json.NewDecoder(bytes.NewReader(admittedOf(r).body))
-	d.DisallowUnknownFields()
-	var mismatch *json.UnmarshalTypeError
-	switch err := d.Decode(v); {
-	case errors.Is(err, io.EOF):
+	body := admittedOf(r).body
+	if len(bytes.TrimSpace(body)) == 0 {
 		return badRequest("invalid JSON: the body is empty")
-	case errors.As(err, &mismatch):
-		return badRequest("invalid JSON: unexpected %s at byte %d", mismatch.Value, mismatch.Offset)
-	case err != nil:
-		return badRequest("invalid JSON: %s", strings.TrimPrefix(err.Error(), "json: "))
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return badRequest("invalid JSON: unexpected text after the value")
+	err := json.Unmarshal(body, v, json.RejectUnknownMembers(true), json.MatchCaseInsensitiveNames(true))
+	if err != nil {
+		return badRequest("invalid JSON: %s", describeJSONError(err))
 	}
 	return nil
 }
+
+// describeJSONError returns the cause of err, without the names of Go types.
+func describeJSONError(err error) string {
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		if errors.Is(err, jsontext.ErrDuplicateName) {
+			return fmt.Sprintf("repeated key %q", syntax.JSONPointer.LastToken())
+		}
+		return fmt.Sprintf("%v at byte %d", syntax.Err, syntax.ByteOffset)
+	}
+	mismatch, ok := errors.AsType[*json.SemanticError](err)
+	switch {
+	case !ok:
+		return err.Error()
+	case errors.Is(err, json.ErrUnknownName):
+		return fmt.Sprintf("unknown field %q", mismatch.JSONPointer.LastToken())
+	}
+	kind := cmp.Or(kindNames[mismatch.JSONKind], mismatch.JSONKind.String())
+	return fmt.Sprintf("unexpected %s at byte %d", kind, mismatch.ByteOffset)
+}
+
+// kindNames has the kinds of JSON values whose own names are punctuation or a single value.
+var kindNames = map[jsontext.Kind]string{'{': "object", '[': "array", 't': "bool", 'f': "bool"}
 
 func isTrue(r *http.Request, name string) (bool, error) {
 	text := r.URL.Query().Get(name)
