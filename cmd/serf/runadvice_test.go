@@ -23,6 +23,7 @@ func TestPrintedCommandsRepeatARelativePath(t *testing.T) {
 func TestRunExplainsHandlersOnlyIfNoMemberHasOne(t *testing.T) {
 	missing := runcmd.Result{Outcome: wire.NoHandler, Detail: "no handler for up"}
 	doubled := runcmd.Result{Outcome: wire.NoHandler, Detail: "2 handlers for query:up; serf run needs exactly one"}
+	doubled.Cause.SeveralHandlers = true
 	for name, tt := range map[string]struct {
 		results []runcmd.Result
 		want    bool

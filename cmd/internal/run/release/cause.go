@@ -16,6 +16,8 @@ type Cause struct {
 	Unconfirmed bool
 	// NoReply reports that the member closes each stream, because it has no Server.
 	NoReply bool
+	// SeveralHandlers reports that the outcome no-handler is due to more than one handler.
+	SeveralHandlers bool
 
 	// The following occur only in a release.
 	Reverted    bool // the server works again, with the wanted version

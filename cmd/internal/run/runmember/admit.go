@@ -39,7 +39,8 @@ func (s *Server) admit(in *incoming) *wire.Reply {
 		return wire.Refusal(wire.NoHandler, "no handler for %s", name)
 	case m.Handlers > 1:
 		// A member has one outcome, which cannot describe several scripts.
-		return wire.Refusal(wire.NoHandler, "%d handlers for query:%s; serf run needs exactly one", m.Handlers, name)
+		return wire.Refusal(wire.NoHandler, "%d handlers for query:%s; serf run needs exactly one", m.Handlers, name).
+			Because(wire.Cause{SeveralHandlers: true})
 	case in.WaitHealthy > 0 && len(checks) == 0:
 		// Without a check, a broken release would count as healthy.
 		return wire.Refusal(wire.Unsupported, "%s for -wait-healthy", noChecks)
