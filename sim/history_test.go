@@ -267,6 +267,24 @@ func TestLeaveAfterAnOutageEndsBeforeItsDeadline(t *testing.T) {
 	}
 }
 
+func TestLeaveHandsOverABurstThatStillWaitsForGossip(t *testing.T) {
+	for _, hosts := range []int{2, 4} {
+		w := uncheckedCluster(t, hosts)
+		received := countUserEvents(w)
+		w.Partition(0)
+		w.Run(time.Minute)
+		const sent = 9000
+		for i := range sent {
+			testutil.Require(t, w.Event(0, fmt.Sprint("burst-", i), make([]byte, 400)))
+		}
+		w.Heal()
+		reported := leaveAndExit(t, w)
+		if lost := sent - slices.Min(received); lost != 0 || reported != 0 {
+			t.Errorf("%d hosts: %d events are lost, and %d are reported", hosts, lost, reported)
+		}
+	}
+}
+
 func TestHandoverReportsABurstThatExceedsTheHistory(t *testing.T) {
 	w := uncheckedCluster(t, 2)
 	received := countUserEvents(w)

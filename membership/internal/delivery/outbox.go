@@ -16,6 +16,11 @@ const (
 	// confirmationAcks is the number of acks without a confirmation after which local events no
 	// longer wait.
 	confirmationAcks = 16
+	// gossipedInALeave is the number of waiting events that a leave still gossips, which brings them
+	// to all members sooner than their fetches would.
+	gossipedInALeave = 2 * eventbus.InFlightMax
+	// A handover leaves one in historyReserve times of the history to the events of other members.
+	historyReserve = 40
 )
 
 // outbox holds each local event until a peer confirms it: by its gossip, offer, digest or
@@ -30,6 +35,8 @@ type outbox struct {
 	givenUp   uint64 // the Lamport time of the latest event that was abandoned or reported
 	handed    uint64 // a peer has accepted the events before this Lamport time, and spreads them
 	acksLeft  int    // of confirmationAcks
+	// hasTakenWaiting reports that a handover has filled the history: see storeWaiting.
+	hasTakenWaiting bool
 }
 
 type unconfirmed struct {
@@ -152,7 +159,37 @@ func (p *Pipeline) NeedsHandover() bool {
 // argument for OnHandedOver.
 func (p *Pipeline) AppendHandover(now time.Time, dst []byte) (_ []byte, end uint64) {
 	p.releaseEarly(now)
+	p.storeWaiting(now)
 	return p.userAt(now).AppendReplayFrom(dst, p.outbox.events[0].key.LTime)
+}
+
+// storeWaiting moves the events that wait for gossip into the history and the outbox, as far as the
+// history has room, so that the handover includes them.
+//
+// Suppose that an agent accepts a long burst in an outage, and leaves when the link returns. Gossip
+// would send only about a thousand of the waiting events before the leave ends.
+func (p *Pipeline) storeWaiting(now time.Time) {
+	othersCanFetch := p.gossip.Repaired() && !p.env.HasPlainMembers()
+	// Each large event would push many others out of the history, whose memory is limited.
+	if !othersCanFetch || p.outbox.large > 0 || p.outbox.hasTakenWaiting {
+		return
+	}
+	if p.pacer.Len() <= gossipedInALeave {
+		return
+	}
+	// The members that fetch the burst from the peer need all of it to stay in its history.
+	p.outbox.hasTakenWaiting = true
+	first := p.outbox.events[0].key.LTime
+	room := uint64(p.cfg.User.Window - p.cfg.User.Window/historyReserve)
+	for p.user.Time() < first+room && p.outbox.large == 0 {
+		d, ok := p.pacer.Next(0)
+		if !ok {
+			return
+		}
+		if _, e, ok := p.store(now, d, true); ok {
+			p.deliverInOrder(now, e, eventbus.Predecessor{})
+		}
+	}
 }
 
 // OnHandedOver notes that a peer has accepted the result of AppendHandover.
