@@ -92,7 +92,7 @@ type rpcBackend struct {
 // because the client may start another agent on the same ports as soon as it has the reply.
 func (b rpcBackend) Leave(ctx context.Context) error {
 	b.process.notifier.extendTimeout(3*b.process.config.BroadcastTimeout + stopTimeout)
-	backlog, cancel := context.WithTimeout(ctx, backlogTimeout)
+	backlog, cancel := context.WithTimeout(ctx, b.process.backlogTimeout())
 	defer cancel()
 	err := b.Backend.Leave(ctx)
 	if !errors.Is(err, membership.ErrLeaving) {

@@ -122,7 +122,7 @@ func (a *agentProcess) onSignal(ctx context.Context, s os.Signal) (exit bool, er
 		// The leave comes first, because load balancers must not keep using a host that shuts down.
 		caught := time.Now()
 		err := a.leave(ctx)
-		a.awaitHandlers(backlogTimeout-time.Since(caught), a.handlers.AwaitUserEvents)
+		a.awaitHandlers(a.backlogTimeout()-time.Since(caught), a.handlers.AwaitUserEvents)
 		return true, err
 	}
 	return true, errStopped
@@ -190,9 +190,17 @@ func (a *agentProcess) startHandlers() {
 	a.handlers = handler.Start(a.agent, a.log, handlers, options)
 }
 
-// backlogTimeout is how long after the start of a leave the agent still runs queued user events.
+// exitTimeout is how long after the start of a leave the agent still runs queued user events.
 // Docker kills after 10 s, and the script before them may be waiting for the agent's exit.
-const backlogTimeout = 8 * time.Second
+const exitTimeout = 8 * time.Second
+
+// backlogTimeout returns the part of exitTimeout that passes before the agent stops.
+func (a *agentProcess) backlogTimeout() time.Duration {
+	if a.config.HandlerTimeout != 0 {
+		return exitTimeout - handlersTimeout // stopHandlers runs the events for the rest of the time
+	}
+	return exitTimeout
+}
 
 // stopHandlers lets running scripts continue without the agent. With handler_timeout, only the
 // agent can kill scripts that run too long. It then waits for handlersTimeout or a second signal,

@@ -78,3 +78,23 @@ func TestCloseReportsEventsBehindAStuckScript(t *testing.T) {
 		w.wantStats(map[string]uint64{"handler_events_dropped": 2})
 	})
 }
+
+// Docker may kill the agent before a script that ignores SIGTERM has ended.
+func TestCloseLogsDroppedEventsBeforeAScriptEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, Options{}, "user=stubborn")
+		w.run = func(context.Context, runRequest) runResult {
+			time.Sleep(3 * time.Second)
+			return runResult{}
+		}
+		w.sendUserEvents("a", "b", "c")
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		go w.Close(ended)
+		synctest.Wait()
+		if log := w.logText(); !strings.Contains(log, "was not run for 2 more events") {
+			t.Errorf("got the log %q", log)
+		}
+		time.Sleep(time.Minute)
+	})
+}

@@ -40,6 +40,10 @@ type Handlers struct {
 	changed       chan struct{} // closed when the queues change; nil unless AwaitUserEvents waits
 	// valueText returns the latest text of a value. It is nil until the agent knows the values.
 	valueText func(name string) string
+	// valueRuns is the number of running value handlers that have not exceeded valueRunCounts. It
+	// is at most valueRunsMax.
+	valueRuns     int
+	lastValueTurn uint64 // see queue.valueTurn
 
 	ctx  context.Context // cancelled to kill the scripts
 	kill context.CancelFunc
@@ -191,12 +195,12 @@ func (h *Handlers) Close(ctx context.Context) {
 	case <-ctx.Done():
 	}
 	h.kill()
+	// A script may ignore SIGTERM until Docker kills the agent, so log the dropped events first.
+	h.mu.Lock()
+	h.dropWaiting()
+	h.mu.Unlock()
 	if !ended(done, procgroup.EndTimeout) {
 		h.log.Printf(journal.Warn, "agent", "event handler scripts are still running, and cannot be killed")
-		// The end of a script normally drops and logs the events behind it.
-		h.mu.Lock()
-		h.dropWaiting()
-		h.mu.Unlock()
 	}
 	h.shell.close()
 }

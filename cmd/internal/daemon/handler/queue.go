@@ -80,6 +80,8 @@ type queue struct {
 	failedCatchUps uint64
 	// applied is the text for which the script of value:NAME has last started, or nil if it is due.
 	applied *string
+	// valueTurn is the number of the latest start of that script among those of all value handlers.
+	valueTurn uint64
 
 	isRemoved    bool     // by a reload
 	lastBegun    uint64   // number of the latest event that has begun in its turn

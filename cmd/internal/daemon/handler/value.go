@@ -1,10 +1,12 @@
 package handler
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"serf/agent/journal"
@@ -21,6 +23,12 @@ const (
 	valuePrefix = valueKind + ":"
 	// valueBackoffMax limits the time between the attempts of a script that keeps failing.
 	valueBackoffMax = 5 * time.Minute
+	// valueRunsMax is the number of scripts that run concurrently. At the agent's start all are due,
+	// and each needs a thread, of which a host with a limit on processes has few.
+	valueRunsMax = 8
+	// valueRunCounts is how long a script counts towards valueRunsMax, so that hung scripts do not
+	// keep the others from running.
+	valueRunCounts = 30 * time.Second
 )
 
 func isValueFilter(element string) bool { return strings.HasPrefix(element, valuePrefix) }
@@ -62,31 +70,57 @@ func (v valueScripts) Apply(text func(name string) string) {
 	v.startDue()
 }
 
-// startDue starts each script that has not been started for the latest text of its value. The
-// caller holds Handlers.mu.
+// startDue starts the scripts that have not been started for the latest text of their value, up to
+// valueRunsMax. The caller holds Handlers.mu.
 func (v valueScripts) startDue() {
 	h := v.h
-	for _, q := range h.queues {
-		name := q.handler.value
-		// The script of a handler that a reload has replaced must not end after its successor.
-		isRunning := func(other *queue) bool { return other.handler.value == name && other.running > 0 }
-		if name == "" || h.closed || h.valueText == nil || isRunning(q) || slices.ContainsFunc(h.removedQueues, isRunning) {
-			continue
-		}
-		if text := h.valueText(name); q.applied == nil || *q.applied != text {
-			q.applied = &text
-			go v.run(q, q.applied, direct{h}.newSlot(q, runhost.Script{Name: name, Payload: []byte(text)}))
-		}
+	if h.closed || h.valueText == nil {
+		return
 	}
+	due := slices.DeleteFunc(slices.Clone(h.queues), func(q *queue) bool { return !v.isDue(q) })
+	// The handlers of values that keep changing must not take every turn.
+	slices.SortStableFunc(due, func(a, b *queue) int { return cmp.Compare(a.valueTurn, b.valueTurn) })
+	for _, q := range due[:min(len(due), valueRunsMax-h.valueRuns)] {
+		text := h.valueText(q.handler.value)
+		q.applied = &text
+		h.valueRuns++
+		h.lastValueTurn++
+		q.valueTurn = h.lastValueTurn
+		script := runhost.Script{Name: q.handler.value, Payload: []byte(text)}
+		go v.run(q, q.applied, direct{h}.newSlot(q, script))
+	}
+}
+
+// isDue reports whether q is a value handler that can start. The caller holds Handlers.mu.
+func (v valueScripts) isDue(q *queue) bool {
+	name := q.handler.value
+	if name == "" {
+		return false
+	}
+	// The script of a handler that a reload has replaced must not end after its successor.
+	isRunning := func(other *queue) bool { return other.handler.value == name && other.running > 0 }
+	if isRunning(q) || slices.ContainsFunc(v.h.removedQueues, isRunning) {
+		return false
+	}
+	return q.applied == nil || *q.applied != v.h.valueText(name)
 }
 
 // run runs one script, and plans another attempt if it fails.
 func (v valueScripts) run(q *queue, text *string, s *slot) {
 	h := v.h
+	endTurn := sync.OnceFunc(func() { h.valueRuns-- })
+	overdue := time.AfterFunc(valueRunCounts, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		endTurn()
+		v.startDue()
+	})
 	failure := s.Run(context.Background()).Failure
+	overdue.Stop()
 	s.Release()
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	endTurn()
 	if failure != "" && !h.closed {
 		backoff := min(time.Second<<min(q.results.FailedInRow, 10)/2, valueBackoffMax)
 		h.counters.failed.Add(1)

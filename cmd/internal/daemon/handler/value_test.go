@@ -5,6 +5,7 @@ package handler
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -136,5 +137,32 @@ func TestRunningValueScriptIsNoBacklogOfEvents(t *testing.T) {
 		began := time.Now()
 		w.AwaitUserEvents(w.t.Context())
 		testutil.Want(w.t, "the wait", time.Since(began), 0)
+	})
+}
+
+func TestHungValueHandlersDelayOthersOnlyForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const handlers = 2*valueRunsMax + 1
+		var specs []string
+		for i := range handlers {
+			specs = append(specs, fmt.Sprintf("value:v%d=s%[1]d", i))
+		}
+		w := start(t, Options{}, specs...)
+		started := make(chan struct{}, handlers)
+		end := make(chan struct{})
+		w.run = func(context.Context, runRequest) runResult {
+			started <- struct{}{}
+			<-end
+			return runResult{}
+		}
+		w.ForValues().Apply(func(string) string { return "on" })
+		synctest.Wait()
+		testutil.Want(t, "scripts at first", len(started), valueRunsMax)
+		time.Sleep(valueRunCounts)
+		synctest.Wait()
+		testutil.Want(t, "scripts once those are overdue", len(started), 2*valueRunsMax)
+		close(end)
+		synctest.Wait()
+		testutil.Want(t, "scripts once the others have ended", len(started), handlers)
 	})
 }
