@@ -70,6 +70,27 @@ type flight struct {
 	sentAt, deadline time.Duration
 }
 
+// startOver forgets all but which updates the peer has missed, and has it greeted.
+func (p *peer) startOver(now time.Duration) {
+	*p = peer{
+		next:         p.next,
+		skippedAt:    p.skippedAt,
+		unaware:      p.unaware,
+		waitingSince: never,
+		window:       windowStart,
+		greetUntil:   now + retention,
+	}
+}
+
+// endBackoff allows the next flight or greeting immediately.
+func (p *peer) endBackoff() {
+	p.unanswered = 0
+	p.retryAt = 0
+}
+
+// isFlying reports whether a flight waits for its ack.
+func (p *peer) isFlying() bool { return p.flight.packets > 0 }
+
 // isOwed reports whether the peer must get updates before released, or learn that it never will.
 func (p *peer) isOwed(released uint64) bool { return p.next < released || p.unaware }
 

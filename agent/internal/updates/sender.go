@@ -31,31 +31,55 @@ const (
 )
 
 // Sender sends the updates of the local member. Call Flush after other methods and at NextDeadline.
+//
+// Updates are numbered from 0. Each member has a cursor, peer.next, and gets the updates from there
+// on in flights of several packets, one flight at a time. Suppose that updates 0 to 9 were added
+// before the last tick, and 10 since then. A fast member has acked up to 9, a slow one up to 6, and
+// a stalled one up to 2. Then owed is 3, needed is 7, released is 10, and queue.next is 11.
 type Sender struct {
 	session     uint64
 	packetBytes int
 	queue       queue
 
-	peers   []*peer
-	byName  map[string]*peer
-	failed  map[string]*peer // get nothing, and learn what they have missed when they return
-	unknown int              // number of peers with roleUnknown
-	ready   []*peer          // wait for their next flight
-	flying  []*peer          // wait for an ack
+	// peers has the members that have not failed, and byName has the same ones.
+	peers  []*peer
+	byName map[string]*peer
+	// failed members get nothing, and learn what they have missed when they return.
+	failed map[string]*peer
+	// unknown is the number of peers with roleUnknown.
+	unknown int
+	// ready has exactly the peers with peer.queued. They wait for their next flight, in this order.
+	ready []*peer
+	// flying has exactly the peers whose flight waits for an ack.
+	flying []*peer
 
-	tickAt     time.Duration
-	addedAt    time.Duration // of the latest update
-	released   uint64        // earlier updates are due
+	// released is the first update that is not due yet. Only a tick advances it, to queue.next, so
+	// that the updates of an Interval share packets. It never exceeds queue.next.
+	released uint64
+	// needed is the first update that must stay in the queue, because a member that is not late
+	// lacks it. Each tick computes it. Until the next tick it only falls, when a member joins or
+	// restarts. It never exceeds released.
+	needed uint64
+	// owed is the first update that a late receiver lacks, or else released. Such an update may be
+	// removed, but then counts as dropped. Only a tick changes it. It never exceeds released.
+	owed uint64
+
+	// tickAt is the time of the next tick. It is never only if the queue is empty.
+	tickAt time.Duration
+	// releasedAt is the time of the last tick that has released updates or greeted all members. wake
+	// keeps the next tick an Interval away from it.
 	releasedAt time.Duration
-	needed     uint64   // earlier updates may be removed
-	owed       uint64   // a late receiver lacks this update and later ones
-	slowest    string   // the member that has set needed
-	late       []string // receivers beyond StallTimeout
-	greet      bool     // the next tick greets members even if they lack nothing
-	greeted    int      // position in peers of the next greeting
-	dropped    int
+	addedAt    time.Duration // of the latest update
 
-	packet, body []byte
+	slowest string   // the member that has set needed at the last tick, or ""
+	late    []string // the receivers that were beyond StallTimeout at the last tick
+	dropped int      // updates from owed on that were removed since TakeDropped
+	greet   bool     // the next tick greets members even if they lack nothing
+	// greeted is the position in peers at which the last tick has stopped greeting. The next tick
+	// continues there, so that all get a turn if more than greetingsMax are due.
+	greeted int
+
+	packet, body []byte // buffers
 }
 
 // NewSender returns a Sender for packets of up to packetBytes. session must be random.
@@ -70,11 +94,14 @@ func (s *Sender) PayloadBytesMax() int {
 
 // SetMembers sets the members that get updates, and those that have failed.
 func (s *Sender) SetMembers(now time.Duration, members []*eventbus.Member) {
-	former, failed := s.byName, s.failed
-	s.peers, s.byName, s.unknown = make([]*peer, 0, len(members)), make(map[string]*peer, len(members)), 0
+	former := s.byName
+	formerFailed := s.failed
+	s.peers = make([]*peer, 0, len(members))
+	s.byName = make(map[string]*peer, len(members))
 	s.failed = make(map[string]*peer)
+	s.unknown = 0
 	for _, m := range members {
-		p := cmp.Or(former[m.Name], failed[m.Name])
+		p := cmp.Or(former[m.Name], formerFailed[m.Name])
 		if p == nil {
 			p = s.newPeer(now)
 		}
@@ -82,33 +109,44 @@ func (s *Sender) SetMembers(now time.Duration, members []*eventbus.Member) {
 			s.failed[m.Name] = p
 			continue
 		}
-		if failed[m.Name] != nil || (former[m.Name] == nil && p.unaware) {
-			*p = peer{
-				next: p.next, skippedAt: p.skippedAt, unaware: p.unaware,
-				waitingSince: never, window: windowStart, greetUntil: now + retention,
-			}
+		isAdded := former[m.Name] == nil
+		hasReturned := formerFailed[m.Name] != nil
+		if hasReturned || (isAdded && p.unaware) {
+			// It may have missed updates that are gone, and only a greeting can tell it so.
+			p.startOver(now)
 			s.wake(now)
 		}
-		if former[m.Name] == nil {
+		if isAdded {
+			// The last tick did not know of this member, and may have given up updates that it lacks.
 			s.needed = min(s.needed, p.next)
 		}
-		if p.member != m { // it may have restarted
-			p.member, p.unanswered, p.retryAt = m, 0, 0
+		if p.member != m {
+			// The member may have restarted with a program that acks.
+			p.member = m
+			p.endBackoff()
 		}
 		if p.role == roleUnknown {
 			s.unknown++
 		}
-		s.peers, s.byName[m.Name] = append(s.peers, p), p
+		s.peers = append(s.peers, p)
+		s.byName[m.Name] = p
 	}
 	isGone := func(p *peer) bool { return s.byName[p.member.Name] != p }
-	s.ready, s.flying = slices.DeleteFunc(s.ready, isGone), slices.DeleteFunc(s.flying, isGone)
+	s.ready = slices.DeleteFunc(s.ready, isGone)
+	s.flying = slices.DeleteFunc(s.flying, isGone)
 }
 
 // newPeer returns the state of a new member, which gets the updates of the last Linger.
 func (s *Sender) newPeer(now time.Duration) *peer {
 	next := s.queue.firstSince(now - Linger)
 	skippedAt := s.queue.latestBefore(next)
-	return &peer{next: next, skippedAt: skippedAt, unaware: skippedAt != never, waitingSince: never, window: windowStart}
+	return &peer{
+		next:         next,
+		skippedAt:    skippedAt,
+		unaware:      skippedAt != never,
+		waitingSince: never,
+		window:       windowStart,
+	}
 }
 
 // ReachesAll reports whether all members are known to support updates. If not, it asks the others.
@@ -153,7 +191,8 @@ func (s *Sender) removeFirst() {
 // TakeDropped returns the number of updates that were removed since the last call although
 // receivers lacked them, and the names of these.
 func (s *Sender) TakeDropped() (n int, members []string) {
-	n, s.dropped = s.dropped, 0
+	n = s.dropped
+	s.dropped = 0
 	return n, s.late
 }
 
@@ -174,7 +213,8 @@ func (s *Sender) Undelivered(now time.Duration) (n int, members []string) {
 	for _, p := range s.peers {
 		mayBeReceiver := p.role == roleUnknown && !p.isStalled(now)
 		if p.next < s.queue.next && (p.role == roleReceiver || mayBeReceiver) {
-			first, members = min(first, p.next), append(members, p.member.Name)
+			first = min(first, p.next)
+			members = append(members, p.member.Name)
 		}
 	}
 	for _, e := range s.queue.entries[s.queue.index(first):] {
@@ -188,11 +228,16 @@ func (s *Sender) Undelivered(now time.Duration) (n int, members []string) {
 // HandleAck processes a datagram of KindAck from the named member.
 func (s *Sender) HandleAck(now time.Duration, from string, packet []byte) error {
 	a, err := decodeAck(packet)
-	p := s.byName[from]
-	if err != nil || p == nil || a.session != s.session {
+	if err != nil {
 		return err
 	}
-	if a.next > s.queue.next || a.sentAt < 0 || a.sentAt > now {
+	p := s.byName[from]
+	if p == nil || a.session != s.session {
+		return nil // the member has departed, or the ack is for a previous run of this one
+	}
+	acksUnsentUpdate := a.next > s.queue.next
+	hasImpossibleTime := a.sentAt < 0 || a.sentAt > now
+	if acksUnsentUpdate || hasImpossibleTime {
 		return ErrMalformed
 	}
 	if a.status == statusNew {
@@ -206,7 +251,9 @@ func (s *Sender) HandleAck(now time.Duration, from string, packet []byte) error 
 	} else {
 		s.setRole(p, roleAbsent)
 	}
-	if p.flight.packets > 0 && (a.sentAt == p.flight.sentAt || p.next >= p.flight.to) {
+	// A late ack of an earlier flight ends the current one only if it covers all of its updates.
+	isForFlight := a.sentAt == p.flight.sentAt || p.next >= p.flight.to
+	if p.isFlying() && isForFlight {
 		p.adaptWindow()
 		s.endFlight(p)
 	}
@@ -217,13 +264,15 @@ func (s *Sender) HandleAck(now time.Duration, from string, packet []byte) error 
 // onRestart treats p like a new member, because it has lost what its previous run had acked.
 func (s *Sender) onRestart(now time.Duration, p *peer) {
 	if p.role != roleReceiver {
-		return
+		return // it has acked nothing, or an earlier ack has already reported the restart
 	}
 	s.endFlight(p)
 	s.setRole(p, roleUnknown)
 	p.next = min(p.next, s.queue.firstSince(now-Linger))
-	p.waitingSince, p.unanswered, p.retryAt = never, 0, 0
-	s.needed, s.tickAt = min(s.needed, p.next), now
+	p.waitingSince = never
+	p.endBackoff()
+	s.needed = min(s.needed, p.next)
+	s.tickAt = now
 }
 
 func (s *Sender) setRole(p *peer, r role) {
@@ -246,13 +295,20 @@ func (s *Sender) lacks(now time.Duration, p *peer) bool {
 	if p.role == roleReceiver || now < p.greetUntil {
 		return p.isOwed(s.released)
 	}
+	// It may be HashiCorp Serf, which never acks. Removed updates would keep the ticks going.
 	return max(p.next, s.queue.floor) < s.released
 }
 
 // schedule queues the next flight to p if it is due.
 func (s *Sender) schedule(now time.Duration, p *peer) {
-	if p.role == roleReceiver && !p.queued && p.flight.packets == 0 && p.retryAt <= now && s.lacks(now, p) {
-		p.queued, s.ready = true, append(s.ready, p)
+	hasFlight := p.queued || p.isFlying()
+	isBackingOff := p.retryAt > now
+	if p.role != roleReceiver || hasFlight || isBackingOff {
+		return
+	}
+	if s.lacks(now, p) {
+		p.queued = true
+		s.ready = append(s.ready, p)
 	}
 }
 
@@ -268,6 +324,7 @@ func (s *Sender) NextDeadline() (at time.Duration, ok bool) {
 // Flush processes expired deadlines, and calls send for each packet. send must not keep it.
 func (s *Sender) Flush(now time.Duration, send func(member string, packet []byte)) {
 	inFlight := 0
+	// A timeout removes its peer from flying, so the loop runs backwards.
 	for i := len(s.flying) - 1; i >= 0; i-- {
 		if p := s.flying[i]; p.flight.deadline <= now {
 			s.onTimeout(now, p)
@@ -280,11 +337,16 @@ func (s *Sender) Flush(now time.Duration, send func(member string, packet []byte
 	}
 	for len(s.ready) > 0 && inFlight < inFlightMax {
 		p := s.ready[0]
-		s.ready, p.queued = s.ready[1:], false
+		s.ready = s.ready[1:]
+		p.queued = false
+		// An ack may have changed both since the peer was queued.
 		if p.role == roleReceiver && s.lacks(now, p) {
 			s.sendFlight(now, p, send)
 			inFlight += p.flight.packets
 		}
+	}
+	if invariants {
+		s.checkInvariants()
 	}
 }
 
@@ -292,6 +354,7 @@ func (s *Sender) onTimeout(now time.Duration, p *peer) {
 	s.endFlight(p)
 	p.onLoss(now)
 	if p.unanswered >= retriesMax {
+		// Another program may have started under its name. Greetings cost less than flights.
 		s.setRole(p, roleUnknown)
 	}
 	s.schedule(now, p)
@@ -300,47 +363,69 @@ func (s *Sender) onTimeout(now time.Duration, p *peer) {
 // tick makes all queued updates due, and removes those that are no longer needed.
 func (s *Sender) tick(now time.Duration, send func(string, []byte)) {
 	if s.released < s.queue.next || s.greet {
-		s.released, s.releasedAt = s.queue.next, now
+		s.released = s.queue.next
+		s.releasedAt = now
 	}
-	s.needed, s.owed, s.slowest, s.late = s.released, s.released, "", s.late[:0]
-	busy := false
+
+	// The review of each peer lowers the cursors again.
+	s.needed = s.released
+	s.owed = s.released
+	s.slowest = ""
+	s.late = s.late[:0]
+	anyLacks := false
 	for _, p := range s.peers {
-		busy = s.review(now, p) || busy
+		lacks := s.review(now, p)
+		anyLacks = anyLacks || lacks
 	}
+
 	s.sendGreetings(now, send)
 	for s.queue.len > 0 && s.isExpired(now, &s.queue.entries[0]) {
 		s.removeFirst()
 	}
-	s.tickAt = never
+
+	mayHaveLost := func(p *peer) bool { return p.role == roleUnknown && p.isOwed(s.released) }
 	switch {
-	case s.queue.len > 0 || busy:
+	case s.queue.len > 0 || anyLacks:
 		s.tickAt = now + Interval
-	case slices.ContainsFunc(s.peers, func(p *peer) bool { return p.role == roleUnknown && p.isOwed(s.released) }):
+	case slices.ContainsFunc(s.peers, mayHaveLost):
 		// It must learn of its loss even if no update follows. The greetings become rare, because
 		// HashiCorp Serf never acks.
-		s.tickAt, s.greet = now+max(greetingDelayMax, (now-s.addedAt)/8), true
+		s.tickAt = now + max(greetingDelayMax, (now-s.addedAt)/8)
+		s.greet = true
+	default:
+		s.tickAt = never
 	}
 }
 
 // review notes which updates must be kept for p, and schedules its next flight. It reports whether
 // p lacks anything.
 func (s *Sender) review(now time.Duration, p *peer) bool {
-	p.behind = p.next < s.queue.acked && (p.behind || s.queue.lag(now, p.next) >= StallTimeout)
+	if p.next >= s.queue.acked {
+		p.behind = false
+	} else if s.queue.lag(now, p.next) >= StallTimeout {
+		// The flag stays until p has caught up. Otherwise a slow member would set the rate again
+		// each time the queue drops its oldest updates.
+		p.behind = true
+	}
 	if p.role == roleAbsent || !s.lacks(now, p) {
 		return false
 	}
 	p.waitingSince = min(p.waitingSince, now)
 	// A new member starts behind the others, and must have time for its first ack.
-	switch late := p.isStalled(now) || (p.behind && p.role == roleReceiver); {
-	case !late && p.next < s.needed:
-		s.needed, s.slowest = p.next, p.member.Name
-	case late && p.role == roleReceiver:
-		s.owed, s.late = min(s.owed, p.next), append(s.late, p.member.Name)
+	isLate := p.isStalled(now) || (p.behind && p.role == roleReceiver)
+	switch {
+	case !isLate && p.next < s.needed:
+		s.needed = p.next
+		s.slowest = p.member.Name
+	case isLate && p.role == roleReceiver:
+		s.owed = min(s.owed, p.next)
+		s.late = append(s.late, p.member.Name)
 	}
 	s.schedule(now, p)
 	return true
 }
 
+// isExpired reports whether e can be removed although the queue has room.
 func (s *Sender) isExpired(now time.Duration, e *entry) bool {
 	keep := Linger
 	if e.number >= s.owed {
@@ -373,16 +458,20 @@ func (s *Sender) emptyBatch(now time.Duration, p *peer, floor uint64) batch {
 	b := batch{session: s.session, floor: floor, from: floor, to: floor, sentAt: now, lostAge: never}
 	switch {
 	case floor > p.next:
+		// Updates that it lacks were removed.
 		b.lostAge = now - s.queue.floorAt
 	case p.skippedAt != never:
+		// It was added after some updates. By their age, it can tell whether it was already running.
 		b.lostAge = now - p.skippedAt
 	}
 	return b
 }
 
+// sendFlight sends p up to one window of packets, from its cursor or the oldest queued update on.
 func (s *Sender) sendFlight(now time.Duration, p *peer, send func(string, []byte)) {
 	floor := max(p.next, s.queue.floor)
-	b, packets := s.emptyBatch(now, p, floor), 0
+	b := s.emptyBatch(now, p, floor)
+	packets := 0
 	for !b.last {
 		packets++
 		b.from = b.to
@@ -393,4 +482,33 @@ func (s *Sender) sendFlight(now time.Duration, p *peer, send func(string, []byte
 	}
 	p.flight = flight{packets: packets, from: floor, to: b.to, sentAt: now, deadline: now + p.ackTimeout()}
 	s.flying = append(s.flying, p)
+}
+
+// checkInvariants panics unless the fields are as their comments say.
+func (s *Sender) checkInvariants() {
+	require := func(holds bool, what string) {
+		if !holds {
+			panic("updates: " + what)
+		}
+	}
+	require(s.released <= s.queue.next, "released exceeds the queue")
+	require(s.needed <= s.released, "needed exceeds released")
+	require(s.owed <= s.released, "owed exceeds released")
+	require(s.queue.len == 0 || s.tickAt != never, "no tick will empty the queue")
+	var unknown, queued, flying int
+	for _, p := range s.peers {
+		require(p.next <= s.queue.next, "a peer has acked an update that does not exist")
+		if p.role == roleUnknown {
+			unknown++
+		}
+		if p.queued {
+			queued++
+		}
+		if p.isFlying() {
+			flying++
+		}
+	}
+	require(unknown == s.unknown, "unknown is not the number of such peers")
+	require(queued == len(s.ready), "ready differs from the queued peers")
+	require(flying == len(s.flying), "flying differs from the peers with a flight")
 }

@@ -34,10 +34,12 @@ type Handlers struct {
 	queues        []*queue // in the order of the configuration
 	removedQueues []*queue // removed by Set, but not empty yet
 	lastEvent     uint64   // number of the last arrival
-	awaitedJobs   int      // running jobs for which other handlers wait
-	closed        bool
-	doubtTimer    *time.Timer   // nil unless failed runs wait for the end of a doubt
-	changed       chan struct{} // closed when the queues change; nil unless AwaitUserEvents waits
+	// awaitedJobs is the number of jobs that have an overdueTimer. Handlers that take turns begin
+	// only while it is 0. An early start can raise it above 1.
+	awaitedJobs int
+	closed      bool
+	doubtTimer  *time.Timer   // nil unless failed runs wait for the end of a doubt
+	changed     chan struct{} // closed when the queues change; nil unless AwaitUserEvents waits
 	// valueText returns the latest text of a value. It is nil until the agent knows the values.
 	valueText func(name string) string
 	// valueRuns is the number of running value handlers that have not exceeded valueRunCounts. It

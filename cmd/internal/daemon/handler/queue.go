@@ -48,10 +48,12 @@ type job struct {
 	queue  *queue
 	before *job // job of the previous handler for the same event, or nil
 
-	isHandedOver bool              // a job of another handler has replaced it in a reload
-	earlyStart   *earlyStart       // nil unless the job is for a query and waits
-	begun        time.Time         // zero while it waits
-	overdueTimer *time.Timer       // lets other handlers continue; nil if none waits for this job
+	isHandedOver bool        // a job of another handler has replaced it in a reload
+	earlyStart   *earlyStart // nil unless the job is for a query and waits
+	begun        time.Time   // zero while it waits
+	// overdueTimer is not nil exactly while other handlers wait for this job. begin sets it, and
+	// release clears it when it fires or the job ends, whichever is first.
+	overdueTimer *time.Timer
 	earlier      []<-chan struct{} // done of the jobs in before that were running at the start
 	done         chan struct{}     // closed when it has ended
 	refused      bool              // a strict list was refused while its script ran
@@ -71,11 +73,13 @@ type queue struct {
 	running        int
 	exclusive      string // the name of a run with runlink.Script.Exclusive, or empty
 	runningQueries int    // running jobs that are for queries
-	overdue        bool   // the last run took longer than Options.Wait, so others do not wait
-	dropped        uint64
-	begun          []*job // whose scripts are running, oldest first
-	postponed      postponed
-	results        Status // only the fields about finished runs
+	// overdue reports that the current or the last job has taken longer than Options.Wait. The timer
+	// of a job sets it, and the end of each job sets it again from that job's duration.
+	overdue   bool
+	dropped   uint64
+	begun     []*job // whose scripts are running, oldest first
+	postponed postponed
+	results   Status // only the fields about finished runs
 	// failedCatchUps counts the catch-ups of a release handler since the last one that succeeded.
 	failedCatchUps uint64
 	// applied is the text for which the script of value:NAME has last started, or nil if it is due.
@@ -138,7 +142,9 @@ func (q *queue) remove(j *job) {
 // earlyStart starts the waiting jobs of one query before their turn, so that its response is in
 // time.
 type earlyStart struct {
-	timer   *time.Timer
+	timer *time.Timer
+	// waiting is the number of its jobs that are still in a queue. The timer is stopped at 0, so that
+	// it does not keep the event in memory.
 	waiting int
 }
 

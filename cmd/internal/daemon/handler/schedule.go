@@ -11,6 +11,14 @@ import (
 
 // This file decides when each job begins. Callers hold Handlers.mu, except where a function locks
 // it itself.
+//
+// Jobs normally run one at a time, in the order of their events, as with HashiCorp Serf. Three
+// timers make exceptions:
+//
+//   - job.overdueTimer: other handlers wait for a running job only for Options.Wait. Its queue is
+//     then overdue, and runs independently of the others until one of its jobs is quick again.
+//   - earlyStart.timer: the jobs of a query begin out of turn, so that the response is in time.
+//   - the timeout in awaitEarlier, which delays only the results of a job, and changes no state.
 
 // dispatch starts all jobs that may run now. If no job is running, it starts at least one.
 func (h *Handlers) dispatch() {
@@ -19,35 +27,51 @@ func (h *Handlers) dispatch() {
 	}
 	for j := h.next(); j != nil; j = h.next() {
 		if j.isUnclaimed() {
+			// A reload has removed its handler, and no new one matches the event.
 			h.dropUnclaimed(j.queue)
 			continue
 		}
 		j.queue.lastBegun = j.number
 		h.begin(j)
 	}
-	h.removedQueues = slices.DeleteFunc(h.removedQueues, func(q *queue) bool { return len(q.waiting)+q.running == 0 })
+	isIdle := func(q *queue) bool { return len(q.waiting) == 0 && q.running == 0 }
+	h.removedQueues = slices.DeleteFunc(h.removedQueues, isIdle)
 	h.noteChange()
+	if invariants {
+		h.checkInvariants()
+	}
 }
 
 // next returns the job that has to begin now, or nil.
 func (h *Handlers) next() *job {
-	o := h.current()
 	var first *job
 	for _, queues := range [][]*queue{h.removedQueues, h.queues} {
 		for _, q := range queues {
-			running, _ := q.load()
-			if len(q.waiting) == 0 || h.isExcluded(q) || running >= max(1, o.Concurrency) {
+			if !h.mayBeginNext(q) {
 				continue
 			}
-			if o.wait() > 0 && h.awaitedJobs > 0 && !q.overdue {
-				continue
-			}
-			if j := q.waiting[0]; first == nil || j.precedes(first) {
+			j := q.waiting[0]
+			if first == nil || j.precedes(first) {
 				first = j
 			}
 		}
 	}
 	return first
+}
+
+// mayBeginNext reports whether q has a waiting job that nothing keeps from beginning.
+func (h *Handlers) mayBeginNext(q *queue) bool {
+	if len(q.waiting) == 0 || h.isExcluded(q) {
+		return false
+	}
+	o := h.current()
+	running, _ := q.load()
+	if running >= max(1, o.Concurrency) {
+		return false
+	}
+	// No handler waits for an overdue one, so that one does not wait for them either.
+	takesTurns := o.wait() > 0 && !q.overdue
+	return !takesTurns || h.awaitedJobs == 0
 }
 
 // precedes reports whether j runs before other, regardless of the current order of the handlers.
@@ -70,11 +94,15 @@ func (h *Handlers) begin(j *job) {
 	j.begun = time.Now()
 	q.begun = append(q.begun, j)
 	for b := j.before; b != nil; b = b.before {
-		if !b.begun.IsZero() && !b.queue.overdue {
+		// A job that still waits, or that probably hangs, would only delay the results of j.
+		hasBegun := !b.begun.IsZero()
+		if hasBegun && !b.queue.overdue {
 			j.earlier = append(j.earlier, b.done)
 		}
 	}
-	if wait := h.current().wait(); wait > 0 && !q.overdue {
+	wait := h.current().wait()
+	takesTurns := wait > 0 && !q.overdue
+	if takesTurns {
 		h.awaitedJobs++
 		j.overdueTimer = time.AfterFunc(wait, func() { h.onOverdue(j, wait) })
 	}
@@ -97,6 +125,7 @@ func (h *Handlers) end(j *job) {
 	if j.event.Type == eventbus.Query {
 		q.runningQueries--
 	}
+	// A script that hung may hang again, so the others wait for it only after a quick run.
 	wait := h.current().wait()
 	q.overdue = wait > 0 && time.Since(j.begun) >= wait
 	h.release(j)
@@ -135,12 +164,14 @@ func (h *Handlers) scheduleEarlyStart(jobs []*job) {
 	if len(jobs) == 0 || jobs[0].event.Type != eventbus.Query {
 		return
 	}
-	queued, deadline := jobs[0].queued, jobs[0].event.Deadline
+	deadline := jobs[0].event.Deadline
 	if time.Until(deadline) <= 0 {
-		return
+		return // the response would be too late, so the jobs keep their turn
 	}
+	timeForResponse := deadline.Sub(jobs[0].queued)
+	halfTime := deadline.Add(-timeForResponse / 2)
 	early := &earlyStart{waiting: len(jobs)}
-	early.timer = time.AfterFunc(time.Until(deadline)-deadline.Sub(queued)/2, func() { h.startEarly(jobs) })
+	early.timer = time.AfterFunc(time.Until(halfTime), func() { h.startEarly(jobs) })
 	for _, j := range jobs {
 		j.earlyStart = early
 	}
@@ -153,8 +184,11 @@ func (h *Handlers) startEarly(jobs []*job) {
 	defer h.mu.Unlock()
 	for _, j := range jobs {
 		q := j.queue
+		// Since the timer was set, j may have begun, or a reload or a full queue may have removed it.
+		stillWaits := slices.Contains(q.waiting, j) && !j.isUnclaimed()
 		_, queries := q.load()
-		if !j.isUnclaimed() && slices.Contains(q.waiting, j) && queries == 0 && !h.isExcluded(q) {
+		isHandlerFree := queries == 0 && !h.isExcluded(q)
+		if stillWaits && isHandlerFree {
 			h.begin(j)
 		}
 	}
@@ -197,4 +231,27 @@ func (h *Handlers) awaitEarlier(j *job) {
 			return
 		}
 	}
+}
+
+// checkInvariants panics unless the counters and timers of the schedule are as the comments of their
+// fields say.
+func (h *Handlers) checkInvariants() {
+	require := func(holds bool, what string) {
+		if !holds {
+			panic("handler: " + what)
+		}
+	}
+	running := 0
+	for _, q := range slices.Concat(h.removedQueues, h.queues) {
+		running += q.running
+		require(0 <= q.runningQueries && q.runningQueries <= q.running, "wrong number of queries")
+		if len(q.waiting) == 0 {
+			continue
+		}
+		first := q.waiting[0]
+		require(first.overdueTimer == nil, "handlers wait for a job that has not begun")
+		require(first.earlyStart == nil || first.earlyStart.waiting > 0, "an early start has lost a job")
+	}
+	require(0 <= h.awaitedJobs && h.awaitedJobs <= running, "handlers wait for a job that has ended")
+	require(0 <= h.valueRuns && h.valueRuns <= valueRunsMax, "wrong number of value handlers")
 }

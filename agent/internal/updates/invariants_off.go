@@ -1,0 +1,5 @@
+//go:build !invariants
+
+package updates
+
+const invariants = false

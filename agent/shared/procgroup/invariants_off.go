@@ -1,0 +1,5 @@
+//go:build !invariants
+
+package procgroup
+
+const invariants = false

@@ -1,0 +1,6 @@
+//go:build invariants
+
+package procgroup
+
+// invariants enables expensive checks.
+const invariants = true

@@ -1,0 +1,5 @@
+//go:build !invariants
+
+package handler
+
+const invariants = false

@@ -1,0 +1,6 @@
+//go:build invariants
+
+package handler
+
+// invariants enables expensive checks.
+const invariants = true

@@ -1,0 +1,5 @@
+//go:build !invariants
+
+package repair
+
+const invariants = false

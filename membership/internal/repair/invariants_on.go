@@ -1,0 +1,6 @@
+//go:build invariants
+
+package repair
+
+// invariants enables expensive checks.
+const invariants = true
