@@ -148,7 +148,7 @@ func TestBackgroundRequestsOfAllConnectionsAreBounded(t *testing.T) {
 	const clients = 20
 	for size, want := range map[int]int64{10: sharedTasksMax + clients, 99_000: mediumRequestsMax + taskCostMax/99_000} {
 		var running atomic.Int64
-		cfg := ServerConfig{RelayRun: func(ctx context.Context, member string, _ []byte) []byte {
+		cfg := ServerConfig{RelayRun: func(ctx context.Context, member string, _ []byte, _ bool) []byte {
 			if member == "silent" {
 				running.Add(1)
 				<-ctx.Done()
@@ -174,7 +174,7 @@ func TestBackgroundRequestsOfAllConnectionsAreBounded(t *testing.T) {
 
 func TestRequestsThatWaitForMembersDoNotDelayOtherClients(t *testing.T) {
 	var running atomic.Int64
-	cfg := ServerConfig{RelayRun: func(context.Context, string, []byte) []byte {
+	cfg := ServerConfig{RelayRun: func(context.Context, string, []byte, bool) []byte {
 		running.Add(1)
 		time.Sleep(10 * time.Second)
 		return nil

@@ -96,7 +96,7 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 		_, addr := startServer(t, &fakeBackend{}, ServerConfig{Tokens: tokenWithRole(t, role-1), Doctor: new(doctor.Doctor),
 			Values:           struct{ Values }{},
 			LockOut:          struct{ LockOut }{},
-			RelayRun:         func(context.Context, string, []byte) []byte { return nil },
+			RelayRun:         func(context.Context, string, []byte, bool) []byte { return nil },
 			TakeRenderReport: func(context.Context, RenderClient, RenderReport) error { return nil }})
 		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken, Timeout: hangTimeout})
 		if err != nil {

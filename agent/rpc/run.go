@@ -25,7 +25,8 @@ func (c *conn) runRelay(seq uint64, q relayRequest) error {
 	return c.startTask(c.background.relays, func() {
 		ctx, stop := grant.While(c.ctx, control.RelayRun)
 		defer stop()
-		reply := c.server.cfg.RelayRun(ctx, q.Node, q.Request)
+		mayDrain := grant.Allows(control.ChangeTags)
+		reply := c.server.cfg.RelayRun(ctx, q.Node, q.Request, mayDrain)
 		err := context.Cause(ctx)
 		if err == nil {
 			err = c.replyBody(seq, "", relayReply{reply})

@@ -9,11 +9,10 @@ import (
 
 	"serf/agent/auth"
 	"serf/agent/internal/control"
-	"serf/agent/shared/runlink"
 )
 
 // dialRelay returns a client of a server with the given RelayRun.
-func dialRelay(t *testing.T, relay func(context.Context, string, []byte) []byte) *Client {
+func dialRelay(t *testing.T, relay func(context.Context, string, []byte, bool) []byte) *Client {
 	t.Helper()
 	_, addr := startServer(t, &fakeBackend{}, ServerConfig{RelayRun: relay})
 	c, err := Dial(t.Context(), Options{Addr: addr, Timeout: hangTimeout})
@@ -27,7 +26,7 @@ func dialRelay(t *testing.T, relay func(context.Context, string, []byte) []byte)
 func TestRelayedRequestsRunConcurrently(t *testing.T) {
 	var arrived, calls sync.WaitGroup
 	arrived.Add(relaysMax)
-	c := dialRelay(t, func(_ context.Context, member string, request []byte) []byte {
+	c := dialRelay(t, func(_ context.Context, member string, request []byte, _ bool) []byte {
 		arrived.Done()
 		arrived.Wait()
 		return append([]byte(member), request...)
@@ -54,7 +53,7 @@ func TestOnlyAnOperatorRelaysTheRightToDrain(t *testing.T) {
 	for role, want := range map[auth.Role]string{control.RelayRun.Role(): "false", auth.Operator: "true"} {
 		_, addr := startServer(t, &fakeBackend{}, ServerConfig{
 			Tokens:   tokenWithRole(t, role),
-			RelayRun: func(ctx context.Context, _ string, _ []byte) []byte { return fmt.Append(nil, runlink.MayDrain(ctx)) },
+			RelayRun: func(_ context.Context, _ string, _ []byte, mayDrain bool) []byte { return fmt.Append(nil, mayDrain) },
 		})
 		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken, Timeout: hangTimeout})
 		if err != nil {

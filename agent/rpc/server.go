@@ -54,7 +54,8 @@ type ServerConfig struct {
 	OnRefusal func()
 	// RelayRun executes the command relay-run, which "serf run" uses; nil means that it is not
 	// supported. It is called concurrently.
-	RelayRun func(ctx context.Context, member string, request []byte) []byte
+	// mayDrain reports that the client may change tags, which can also drain a service.
+	RelayRun func(ctx context.Context, member string, request []byte, mayDrain bool) []byte
 	// TakeRenderReport executes the command report-render, with which "serf render" reports whether
 	// its file is current; nil means that it is not supported. All calls of one client have the same
 	// context, which ends with its connection. It is called concurrently.

@@ -51,7 +51,7 @@ func TestCommandsWaitForAHungAgentByDefault(t *testing.T) {
 	silent := serve(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
 	// "serf run" selects from this view, and asks the backend only for its last list.
 	view := agent.RatedView{View: &agent.View{Members: fakeBackend{}.Members()}}
-	endRun := func(context.Context, string, []byte) []byte { return []byte("not a reply") }
+	endRun := func(context.Context, string, []byte, bool) []byte { return []byte("not a reply") }
 	hung := serveBackend(t, ratedBackend{hungBackend{testEnded: t.Context().Done()}, view}, rpc.ServerConfig{RelayRun: endRun})
 	var all sync.WaitGroup
 	for _, tt := range []struct {

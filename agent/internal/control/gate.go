@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"serf/agent/auth"
-	"serf/agent/shared/runlink"
 )
 
 // recheckInterval is the time between two checks of a token that is in use.
@@ -86,9 +85,9 @@ func (g Grant) Role() auth.Role {
 func (g Grant) Allows(op Operation) bool { return g.Role() >= op.Role() }
 
 // While returns a context that ends with the cause ErrRevoked when the client may no longer do op.
-// It also carries the client's right to drain. The caller must call stop when op has ended.
+// The caller must call stop when op has ended.
 func (g Grant) While(parent context.Context, op Operation) (ctx context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(runlink.WithDrainRight(parent, g.Allows(ChangeTags)))
+	ctx, cancel := context.WithCancelCause(parent)
 	if g.tokens != nil {
 		go func() {
 			for g.Allows(op) {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"serf/agent/auth"
-	"serf/agent/shared/runlink"
 	"serf/sim/testutil"
 )
 
@@ -78,7 +77,6 @@ func TestTokenDecidesNameAndRights(t *testing.T) {
 				t.Errorf("%s: got %v, counted as wrong: %v", token, err, counted)
 			}
 			ctx, stop := grant.While(t.Context(), Open)
-			testutil.Want(t, "may drain", runlink.MayDrain(ctx), want.Role == auth.Operator)
 			stop()
 			testutil.Want(t, "after the operation", context.Cause(ctx), context.Canceled)
 		}

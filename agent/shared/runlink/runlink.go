@@ -6,7 +6,6 @@
 package runlink
 
 import (
-	"context"
 	"errors"
 	"net/netip"
 	"time"
@@ -32,26 +31,13 @@ type Origin struct {
 	MayDrain bool
 }
 
-type drainKey struct{}
-
-// WithDrainRight states whether the client of a request may change tags, and thus drain. The first
-// statement stays in force, so code that passes a request on cannot add the right.
-func WithDrainRight(ctx context.Context, allowed bool) context.Context {
-	if ctx.Value(drainKey{}) != nil {
-		return ctx
-	}
-	return context.WithValue(ctx, drainKey{}, allowed)
+// Options are the settings of a request. The zero value has no rights.
+type Options struct {
+	// MayDrain becomes Origin.MayDrain on the member.
+	MayDrain bool
+	// IsUrgent marks a request that must not wait for others. It needs a short deadline.
+	//
+	// Requests that cancel a drain are urgent. The first attempt of such a request may take 200 ms,
+	// and each further attempt twice as long, up to 5 s.
+	IsUrgent bool
 }
-
-// MayDrain reports whether WithDrainRight has given ctx the right to drain.
-func MayDrain(ctx context.Context) bool { return ctx.Value(drainKey{}) == true }
-
-type urgentKey struct{}
-
-// Urgent marks the context of a request that must not wait for others. It needs a short deadline.
-//
-// Requests that cancel a drain are urgent. The first attempt of such a request may take 200 ms, and
-// each further attempt twice as long, up to 5 s.
-func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx, urgentKey{}, true) }
-
-func isUrgent(ctx context.Context) bool { return ctx.Value(urgentKey{}) != nil }

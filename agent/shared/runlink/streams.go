@@ -130,6 +130,11 @@ func (r *Streams) Record(name, id string) {
 // Exchange sends a request to an address over a stream, and returns the reply. The error is io.EOF
 // if the peer closes the stream without a reply, as agents without runs do.
 func (r *Streams) Exchange(ctx context.Context, to netip.AddrPort, body []byte) ([]byte, error) {
+	return r.ExchangeWith(ctx, to, body, Options{})
+}
+
+// ExchangeWith is like Exchange, with options.
+func (r *Streams) ExchangeWith(ctx context.Context, to netip.AddrPort, body []byte, o Options) ([]byte, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.ctx, cancel)()
@@ -141,7 +146,7 @@ func (r *Streams) Exchange(ctx context.Context, to netip.AddrPort, body []byte) 
 	if r.query != "" {
 		m.Name = []byte(r.query)
 	}
-	if MayDrain(ctx) {
+	if o.MayDrain {
 		m.Flags |= flagMayDrain
 	}
 	// A host may be unable to reach its own advertised address.
@@ -149,7 +154,7 @@ func (r *Streams) Exchange(ctx context.Context, to netip.AddrPort, body []byte) 
 		return (*reply)(ctx, runRequest(&m, to, r.cfg.Link.StreamTimeout()/2)), nil
 	}
 	dials := r.dials
-	if isUrgent(ctx) {
+	if o.IsUrgent {
 		dials = r.urgent
 	} else if r.silent.contains(to) {
 		if !takeToken(ctx, r.silent.dials) {
@@ -165,7 +170,7 @@ func (r *Streams) Exchange(ctx context.Context, to netip.AddrPort, body []byte) 
 		return nil, ErrOverloaded
 	}
 	defer func() { <-dials }()
-	if isUrgent(ctx) || len(dials) <= dialsMax/2 {
+	if o.IsUrgent || len(dials) <= dialsMax/2 {
 		m.Timeout = r.cfg.Link.StreamTimeout() / 2 // how long the member may delay its reply
 	}
 	deadline := time.Now().Add(r.cfg.Link.StreamTimeout())

@@ -94,8 +94,14 @@ func withPair(t *testing.T, test func(p *pair)) {
 
 // ask returns the reply or the error, and the time that it took.
 func (p *pair) ask(ctx context.Context, to netip.AddrPort, body string) string {
+	return p.askWith(ctx, to, body, Options{})
+}
+
+var urgent = Options{IsUrgent: true}
+
+func (p *pair) askWith(ctx context.Context, to netip.AddrPort, body string, o Options) string {
 	start := time.Now()
-	reply, err := p.client.Exchange(ctx, to, []byte(body))
+	reply, err := p.client.ExchangeWith(ctx, to, []byte(body), o)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		reply = []byte("timeout")
 	} else if err != nil {
@@ -105,9 +111,9 @@ func (p *pair) ask(ctx context.Context, to netip.AddrPort, body string) string {
 }
 
 // occupy starts n requests in the background.
-func (p *pair) occupy(ctx context.Context, n int, to netip.AddrPort) {
+func (p *pair) occupy(ctx context.Context, n int, to netip.AddrPort, o Options) {
 	for range n {
-		go p.ask(ctx, to, "1h")
+		go p.askWith(ctx, to, "1h", o)
 	}
 	synctest.Wait()
 }
@@ -125,26 +131,26 @@ func TestRepliesAreNotDelayedWhileStreamsAreScarce(t *testing.T) {
 	withPair(t, func(p *pair) {
 		ctx := p.t.Context()
 		for range 2 * dialsMax {
-			testutil.Want(t, "idle", p.ask(WithDrainRight(ctx, true), there, ""), "5s true after 0s")
+			testutil.Want(t, "idle", p.askWith(ctx, there, "", Options{MayDrain: true}), "5s true after 0s")
 			synctest.Wait()
 		}
-		p.occupy(ctx, dialsMax/2, p.hung())
+		p.occupy(ctx, dialsMax/2, p.hung(), Options{})
 		testutil.Want(t, "busy client", p.ask(ctx, there, ""), "0s false after 0s")
-		p.occupy(Urgent(ctx), acceptsMax/2, there)
-		testutil.Want(t, "busy server", p.ask(Urgent(ctx), there, ""), "0s false after 0s")
+		p.occupy(ctx, acceptsMax/2, there, urgent)
+		testutil.Want(t, "busy server", p.askWith(ctx, there, "", urgent), "0s false after 0s")
 	})
 }
 
 func TestUrgentRequestsHaveTheirOwnStreams(t *testing.T) {
 	withPair(t, func(p *pair) {
 		ctx, hung := p.t.Context(), p.hung()
-		p.occupy(ctx, dialsMax, hung)
+		p.occupy(ctx, dialsMax, hung, Options{})
 		testutil.Want(t, "ordinary", p.ask(ctx, there, ""), ErrOverloaded.Error()+" after 1s")
 		ended, end := context.WithCancel(ctx)
 		end()
 		testutil.Want(t, "given up", p.ask(ended, there, ""), "context canceled after 0s")
-		p.occupy(Urgent(ctx), urgentDialsMax-1, hung)
-		testutil.Want(t, "urgent", p.ask(Urgent(ctx), there, ""), "5s false after 0s")
+		p.occupy(ctx, urgentDialsMax-1, hung, urgent)
+		testutil.Want(t, "urgent", p.askWith(ctx, there, "", urgent), "5s false after 0s")
 		testutil.Want(t, "rejected", p.client.Rejected(), 1)
 		if log := p.client.cfg.Log.Tail(); len(log) != 1 || !strings.HasPrefix(log[0].Body(), "Too many outgoing requests") {
 			t.Errorf("log %v", log)
@@ -182,7 +188,7 @@ func TestSilentAddressesShareAFewStreams(t *testing.T) {
 			ctx, hung := p.t.Context(), p.hung()
 			c.before(p)
 			p.ask(ctx, hung, "")
-			p.occupy(ctx, silentDialsMax, hung)
+			p.occupy(ctx, silentDialsMax, hung, Options{})
 			testutil.Want(t, name, p.ask(ctx, there, ""), map[bool]string{true: "timeout after 1s", false: "5s false after 0s"}[c.isSilent])
 			time.Sleep(10 * time.Second)
 			testutil.Want(t, name+", later", p.ask(ctx, there, ""), "5s false after 0s")
@@ -197,7 +203,7 @@ func TestRequestToThisMemberNeedsNoStream(t *testing.T) {
 		}
 		p.client = p.server
 		testutil.Want(t, "to a member without runs", p.ask(p.t.Context(), here, ""), "EOF after 0s")
-		p.occupy(p.t.Context(), dialsMax, p.hung())
+		p.occupy(p.t.Context(), dialsMax, p.hung(), Options{})
 		testutil.Want(t, "reply", p.ask(p.t.Context(), there, ""), "5s false after 0s")
 	})
 }
@@ -238,7 +244,7 @@ func TestClientCannotProlongTheDelayOfAReply(t *testing.T) {
 			return eventbus.QueryMessage{Name: []byte("_serf_run"), Timeout: time.Hour}, nil
 		}
 		p.client = NewStreams(p.t.Context(), cfg)
-		p.occupy(p.t.Context(), dialsMax/2, p.hung())
+		p.occupy(p.t.Context(), dialsMax/2, p.hung(), Options{})
 		testutil.Want(t, "reply", p.ask(p.t.Context(), there, ""), "5s false after 0s")
 	})
 }

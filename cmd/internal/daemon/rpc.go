@@ -53,7 +53,7 @@ func (a *agentProcess) serveRPC() error {
 		Doctor:       a.doctor,
 		Values:       a.values,
 		LockOut:      agent.ForClients{Agent: a.agent},
-		RelayRun:     a.runs.Relay,
+		RelayRun:     a.runs.RelayForClient,
 		OnGarbage:    collectGarbage,
 		OnRefusal:    a.handlers.NoteRefusal,
 

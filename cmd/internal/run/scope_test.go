@@ -58,7 +58,7 @@ func TestUnsignedDrainNeedsTheRightOfTheClient(t *testing.T) {
 		w.DrainOnly("v1").Want("n1 ok") // the agent itself calls Relay
 		c := w.DrainOnly("v1")
 		c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
-			return c.Forward(runlink.WithDrainRight(ctx, false), member, body)
+			return w.Hosts[0].Relay.Send(ctx, member, body, false), nil
 		}
 		c.Want("n1 denied: -drain requires a signed handler or the operator role")
 	})

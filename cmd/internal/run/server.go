@@ -37,7 +37,12 @@ func Serve(a *agent.Agent, h *handler.Handlers, checks func() []check.Status, si
 // none. With a context of the RPC server, the request has the rights of that client. With any
 // other, it is the agent's own request, which may drain.
 func (s *Server) Relay(ctx context.Context, member string, request []byte) []byte {
-	return s.relay.Send(ctx, member, request)
+	return s.relay.Send(ctx, member, request, true)
+}
+
+// RelayForClient is like Relay, but with the rights of an RPC client instead of the agent's own.
+func (s *Server) RelayForClient(ctx context.Context, member string, request []byte, mayDrain bool) []byte {
+	return s.relay.Send(ctx, member, request, mayDrain)
 }
 
 // SetSignersFile changes the path of the allowed signers file. The file is read for each request.

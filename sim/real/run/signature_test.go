@@ -179,7 +179,7 @@ func (s *site) startProxy(onStart func(ctx context.Context, p *proxy, request []
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	testutil.Require(s.t, err)
 	p := &proxy{site: s, flag: "-rpc-addr=" + listener.Addr().String()}
-	server := rpc.NewServer(p, rpc.ServerConfig{RelayRun: func(ctx context.Context, member string, request []byte) []byte {
+	server := rpc.NewServer(p, rpc.ServerConfig{RelayRun: func(ctx context.Context, member string, request []byte, _ bool) []byte {
 		if bytes.Contains(request, []byte("\xa4Step\xa5start")) {
 			return onStart(ctx, p, request)
 		}

@@ -38,8 +38,9 @@ func New(a *agent.Agent) *Relay { return &Relay{agent: a} }
 
 // Send returns the member's reply, or the reason why there is none. It contacts only addresses in
 // the member list, but also those of failed members: a script may run during a partition.
-func (s *Relay) Send(ctx context.Context, member string, request []byte) []byte {
-	ctx = runlink.WithDrainRight(ctx, true) // unless an RPC client has its own rights
+//
+// mayDrain is the right of the client for which the agent sends the request.
+func (s *Relay) Send(ctx context.Context, member string, request []byte, mayDrain bool) []byte {
 	r := wire.Relayed{Agent: s.agent.Name(), HasCause: true}
 	m := s.findMember(member)
 	switch {
@@ -50,7 +51,7 @@ func (s *Relay) Send(ctx context.Context, member string, request []byte) []byte 
 		r.Error = "request is too large"
 		return wire.Encode(r)
 	}
-	reply, err := s.exchange(ctx, m.Addr, request)
+	reply, err := s.exchange(ctx, m.Addr, request, mayDrain)
 	if err == nil {
 		r.Reply = reply
 		return wire.Encode(r)
@@ -69,16 +70,18 @@ func (s *Relay) Send(ctx context.Context, member string, request []byte) []byte 
 
 // exchange sends a request. A cancel waits for no other kind of request, and no longer than its
 // command wants.
-func (s *Relay) exchange(ctx context.Context, to netip.AddrPort, body []byte) ([]byte, error) {
+func (s *Relay) exchange(ctx context.Context, to netip.AddrPort, body []byte, mayDrain bool) ([]byte, error) {
+	options := runlink.Options{MayDrain: mayDrain}
 	switch q, _ := wire.Decode[wire.Request](body); {
 	case q.Step == wire.StepStart && !q.Run.Stop && q.Run.IsValid():
 		s.recordStart(&q)
 	case q.Step == wire.StepCancel:
+		options.IsUrgent = true
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(runlink.Urgent(ctx), max(wire.CancelHoldMin, q.Hold))
+		ctx, cancel = context.WithTimeout(ctx, max(wire.CancelHoldMin, q.Hold))
 		defer cancel()
 	}
-	reply, err := s.agent.ForRuns().Exchange(ctx, to, body)
+	reply, err := s.agent.ForRuns().ExchangeWith(ctx, to, body, options)
 	if err != nil {
 		err = cmp.Or(ctx.Err(), err)
 	}

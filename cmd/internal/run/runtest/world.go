@@ -137,7 +137,7 @@ func (h *Host) ask(ctx context.Context, member string, body []byte) []byte {
 	if h.isBlocked.Load() {
 		return wire.Encode(wire.Relayed{Error: "timeout"})
 	}
-	return h.Relay.Send(ctx, member, body)
+	return h.Relay.Send(ctx, member, body, true)
 }
 
 func (h *Host) Find(name string) runhost.Match {
@@ -236,7 +236,7 @@ func (w *World) Relay(ctx context.Context, member string, body []byte) []byte {
 	w.mu.Lock()
 	h := w.Hosts[0]
 	w.mu.Unlock()
-	return h.Relay.Send(ctx, member, body)
+	return h.Relay.Send(ctx, member, body, true)
 }
 
 func (w *World) List(context.Context) (list []wire.Member, _ error) {
