@@ -94,8 +94,8 @@ func TestHungIndependentHandlerDelaysNoOther(t *testing.T) {
 			strings.Contains(w.logText(), "[WARN] agent: Script 'sleep 1000' slow, execution exceeding 1s")
 	})
 	w.closeNow()
-	w.wantLog("[ERR] agent: Error invoking script 'sleep 1000': signal: terminated", "[WARN] agent: Script 'sleep 1000' was killed: the agent is shutting down",
-		"[WARN] agent: Script 'sleep 1000' was not run for 2 more events: the agent is shutting down")
+	w.wantLog("[ERR] agent: Error invoking script 'sleep 1000': signal: terminated", "[WARN] agent: Script 'sleep 1000' was killed: the agent is shutting down")
+	w.wantLog("[WARN] agent: Script 'sleep 1000' was not run for 2 more events: the agent is shutting down")
 	w.wantStats(map[string]uint64{"handler_events_dropped": 2, "handler_runs_failed": 1, "handler_runs_cut_off": 1})
 }
 
