@@ -7,7 +7,7 @@
 #     kubectl exec serf-0 -- serf members
 #
 # Replace serf:VERSION by the name of the image in your registry. The pods meet the
-# Pod Security level restricted.
+# Pod Security level restricted. Each pod gets a volume from the default storage class.
 apiVersion: v1
 kind: Service
 metadata: {name: serf}
@@ -48,6 +48,7 @@ spec:
         - {name: SERF_AGENT_RETRY_JOIN, value: dns+serf}
         - {name: SERF_AGENT_LEAVE_ON_TERMINATE, value: "true"}
         - {name: SERF_AGENT_ENCRYPT_KEY_FILE, value: /etc/serf-key/gossip.key}
+        - {name: SERF_AGENT_SNAPSHOT_PATH, value: /var/lib/serf/snapshot} # the values are saved next to it
         - {name: SERF_AGENT_HTTP_ADDR, value: "0.0.0.0:7380"}
         - {name: SERF_AGENT_HTTP_HOSTS, value: "*.serf"}
         - {name: SERF_AGENT_HTTP_ANONYMOUS, value: metrics}
@@ -62,6 +63,9 @@ spec:
           requests: {cpu: 10m, memory: 32Mi}
           limits: {memory: 256Mi}
         securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-        volumeMounts: [{name: key, mountPath: /etc/serf-key, readOnly: true}]
+        volumeMounts: [{name: key, mountPath: /etc/serf-key, readOnly: true}, {name: state, mountPath: /var/lib/serf}]
       volumes:
       - {name: key, secret: {secretName: serf, defaultMode: 0440}}
+  volumeClaimTemplates:
+  - metadata: {name: state}
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}

@@ -51,6 +51,7 @@ spec:
         - {name: SERF_AGENT_RETRY_JOIN, value: dns+serf}
         - {name: SERF_AGENT_LEAVE_ON_TERMINATE, value: "true"}
         - {name: SERF_AGENT_ENCRYPT_KEY_FILE, value: /etc/serf-key/gossip.key}
+        - {name: SERF_AGENT_SNAPSHOT_PATH, value: /var/lib/serf/snapshot} # the values are saved next to it
         - {name: SERF_AGENT_HTTP_ADDR, value: "127.0.0.1:7380"}
         - {name: SERF_AGENT_HTTP_ANONYMOUS, value: metrics}
         - {name: SERF_AGENT_RPC_ADDR, value: "unix:///run/serf/serf.sock"}
@@ -65,7 +66,11 @@ spec:
           requests: {cpu: 10m, memory: 32Mi}
           limits: {memory: 256Mi}
         securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-        volumeMounts: [{name: key, mountPath: /etc/serf-key, readOnly: true}, {name: run, mountPath: /run/serf}]
+        volumeMounts:
+        - {name: key, mountPath: /etc/serf-key, readOnly: true}
+        - {name: run, mountPath: /run/serf}
+        - {name: state, mountPath: /var/lib/serf}
       volumes:
       - {name: key, secret: {secretName: serf, defaultMode: 0440}}
       - {name: run, emptyDir: {}}
+      - {name: state, emptyDir: {}} # is deleted with the pod

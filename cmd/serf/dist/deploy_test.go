@@ -67,7 +67,7 @@ func TestPackagedScriptInstallsThroughSudo(t *testing.T) {
 // health path. The rule for sudo does not keep any variable.
 func TestShopBehindARedirectRejectsABrokenVersion(t *testing.T) {
 	t.Parallel()
-	const guide = "../../../docs/examples/django.txt"
+	const guide = "../../../docs/application-servers.md"
 	write := func(path, text string) string { return "cat >" + path + " <<'END'\n" + text + "END\n" }
 	shop := t.TempDir() + "/shop.tar"
 	testutil.Require(t, exec.Command("tar", "-cf", shop, "-C", "../../../sim/real/recipes/testdata", "shop").Run())
@@ -137,7 +137,7 @@ func testTunnel(t *testing.T, block, calls string) {
 		/usr/sbin/sshd -f /dev/null -h $PWD/id_ed25519 -o ListenAddress=127.0.0.1 -o UsePAM=yes -E /root/sshd.log`)
 	h.waitFor("ssh lb1 serf members")
 	h.run(tunnel + "; " + tunnel) // the second one takes over the socket
-	h.wants(h.run(`socket=$(find /root -name serf.sock); stat -c %a $socket; serf members -rpc-addr=unix://$socket`), "600", "alive")
+	h.wants(h.run(`socket=$(find /root -name 'serf*.sock'); stat -c %a $socket; serf members -rpc-addr=unix://$socket`), "600", "alive")
 	h.wants(h.run("rm /root/.ssh/authorized_keys; if "+tunnel+"; then exit 1; fi; cat /root/ssh.log"), "denied")
 	testutil.Want(t, "calls of bin/serf", h.run("cat /root/calls"), calls+calls)
 }

@@ -71,7 +71,7 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 			// The files that the unit and the manual name exist, except the one for macOS.
 			h.run(strings.ReplaceAll(`
 				grep -ohE '/usr(/local)?/(lib|share|share/doc)/serf/[a-z./-]*[a-z]' PREFIX/share/doc/serf/*.md \
-					PREFIX/share/doc/serf/examples/*.txt PREFIX/lib/systemd/system/serf.service | grep -v serf.plist >/root/named
+					PREFIX/lib/systemd/system/serf.service | grep -v serf.plist >/root/named
 				xargs ls </root/named`, "PREFIX", tt.prefix))
 
 			h.run(strings.ReplaceAll(testutil.ManualExample(t, "../../../docs/reference/install.md", "sudo systemctl stop"), "sudo ", ""))

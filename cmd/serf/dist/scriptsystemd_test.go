@@ -54,7 +54,7 @@ func TestStartLimitDoesNotBlockARevert(t *testing.T) {
 func TestWorkerOfTheManualReturnsWithARollback(t *testing.T) {
 	h := newShopHost(t, "")
 	h.run("cat >/etc/systemd/system/worker.service <<'END'\n" +
-		testutil.ManualExample(t, "../../../docs/examples/worker.txt", "[Unit]\nPartOf=") + "END\nsystemctl enable worker")
+		testutil.ManualExample(t, "../../../docs/application-servers.md", "[Unit]\nPartOf=") + "END\nsystemctl enable worker")
 	h.run(installs("v1"))
 	h.waitFor("grep v1 /run/shop/worker")
 	h.run(installs("v2"))

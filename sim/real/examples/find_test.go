@@ -87,7 +87,7 @@ func commandsIn(text string) (commands []string) {
 func TestEachFormOfAnExampleIsFound(t *testing.T) {
 	examples := findExamples(t)
 	for _, want := range [][2]string{
-		{"docs/load-balancers.md", `"checks"`}, {"docs/examples/windows.txt", `ProgramData`}, {"docs/install.md", `/var/lib/serf/keyring`},
+		{"docs/load-balancers.md", `"checks"`}, {"docs/windows.md", `ProgramData`}, {"docs/install.md", `/var/lib/serf/keyring`},
 		{"docs/operations.md", `"tags_file"`}, {"docs/joining.md", "-discover"}, {"docs/events.md", "query:uptime"},
 		{"docs/tutorial.md", "-config-dir=conf"}, {"docs/reference/configuration.md", "SERF_AGENT_TAGS"},
 		{"docs/examples/compose.yaml", "RETRY_JOIN"}, {"docs/examples/kubernetes.yaml", "BIND"},

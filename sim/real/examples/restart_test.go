@@ -138,7 +138,7 @@ func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 				testutil.WriteFile(t, h.dir+"/etc/serf/example.json", h.relocate(e.config))
 			}
 			hasEarlierSteps := e.page == "docs/deploy.md" || e.page == "docs/tutorial.md" ||
-				e.page == "docs/examples/migrations.txt" || e.page == "docs/examples/second-application.txt"
+				e.page == "docs/applications.md"
 			isSigned := strings.Contains(e.config, `"release:`) || strings.Contains(e.config, `"run:`)
 			if hasEarlierSteps && isSigned {
 				testutil.WriteFile(t, h.dir+"/etc/serf/base.json", h.relocate(releaseBase))

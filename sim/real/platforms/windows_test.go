@@ -23,7 +23,7 @@ import (
 const (
 	exe     = `C:\Program Files\Serf\serf.exe`
 	data    = `C:\ProgramData\Serf`
-	install = root + "/docs/examples/windows.txt"
+	install = root + "/docs/windows.md"
 	// outputTimeout limits the wait for the output of a killed agent. Under Wine, a check that
 	// outlives the agent keeps it open.
 	outputTimeout = 5 * time.Second

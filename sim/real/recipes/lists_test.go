@@ -89,7 +89,9 @@ func testTraefik(s *site) {
 	tr.awaitServers("web1 web2")
 }
 
-func testOtherLists(s *site) {
+// If a cache left the list while its agent restarts, clients would store its items on other caches
+// meanwhile, and would read the old ones afterwards.
+func testPeerLists(s *site) {
 	const (
 		// versions asks each cache in the list, as a client would.
 		versions = `while IFS=: read -r ip port; do
@@ -97,37 +99,49 @@ func testOtherLists(s *site) {
 		done </etc/memcached.servers | grep -c ^VERSION`
 		caches = "cat /etc/memcached.servers"
 		lookUp = "dig +short @127.0.0.1 web2.cluster.internal"
-		nodes  = "cat /etc/munin/munin-conf.d/serf.conf"
-		node   = "[%s]\n  address [%s]\n  use_node_name yes\n"
+		files  = "/etc/memcached.servers /etc/hosts.serf"
+		// state shows both lists, and how often each was written.
+		state = "cat " + files + "; grep -c 'render: wrote' /run/serf-render@*.log"
 	)
-	webs, app := s.newWebServers(2), s.newHost("app_1")
+	webs, app := s.newWebServers(2), s.newHost("app")
 	first, second := webs[0].Host.Addr, webs[1].Host.Addr
-	s.install(s.heading, app)
-	for _, h := range webs {
-		h.write("/etc/serf/web.json", `{"checks": ["http=/healthz", "memcached=tcp"]}`)
-	}
+	s.install(cacheRecipe, app)
+	s.install(hostNamesRecipe, app)
+	// The recipe needs no check, but must work with one, which renames the tag of a dead cache.
+	webs[0].write("/etc/serf/web.json", `{"checks": ["http=/healthz", "memcached=tcp"]}`)
 	s.start(webs)
 	for _, h := range webs {
-		h.sh("systemctl start memcached; serf tags -set port_memcached=11211")
+		h.sh("systemctl start memcached; " + s.advice("peer-lists.md", "serf tags -set port_memcached.*?"))
 	}
 	app.await("serf members | grep -c port_memcached", "^2\n$")
 	app.write("/etc/dnsmasq.conf", "no-resolv\naddn-hosts=/etc/hosts.serf\n")
-	app.sh("mkdir -p /etc/munin/munin-conf.d; systemctl start dnsmasq")
-	app.sh(s.printed(s.heading, "systemctl"))
+	app.sh("systemctl start dnsmasq\n" + s.commands(cacheRecipe) + s.commands(hostNamesRecipe))
 	app.await(caches, exactly("%s:11211\n%s:11211\n", first, second))
 	app.await(versions, "^2\n$")
-	webs[0].sh("systemctl stop memcached")
-	app.await(caches, exactly("%s:11211\n", second))
-	webs[0].sh("systemctl start memcached")
-	app.await(versions, "^2\n$")
-
-	// A host that has died is no longer a cache, but keeps its name and its graphs.
-	webs[1].destroy()
-	app.await(caches, exactly("%s:11211\n", first))
 	app.await(lookUp, exactly("%s\n", second))
-	app.await(nodes, exactly(node+node+node, "other;app-1", app.Host.Addr, "web;web1", first, "web;web2", second))
 
-	app.sh("serf force-leave web2")
+	// This only waits until each file is due for a write, so that a change would not be held back.
+	app.await("find "+files+" ! -newermt '10 seconds ago' | wc -l", "^2\n$")
+	before := app.sh(state)
+	for _, h := range webs {
+		h.leave()
+		app.await("serf members -status=left", h.Node)
+		h.MustStart(s, "-join="+app.Bind)
+		app.await("serf members -strict -status=alive | grep -c port_memcached", "^2\n$")
+	}
+	app.leave()
+	app.await("cat /run/serf-render@memcached.log", "cannot get the members")
+	app.MustStart(s, "-join="+webs[0].Bind)
+	app.await("cat /run/serf-render@memcached.log", "resolved: ")
+	testutil.Want(s, "the lists after a rolling restart", app.sh(state), before)
+
+	webs[0].sh("systemctl stop memcached")
+	app.await("serf members", "down_memcached")
+	webs[1].destroy()
+	app.await("serf members -status=failed", "web2")
+	testutil.Want(s, "the lists after both caches have died", app.sh(state), before)
+
+	app.sh("serf force-leave -prune web2")
+	app.await(caches, exactly("%s:11211\n", first))
 	app.await(lookUp, "^$")
-	app.await(nodes, exactly(node+node, "other;app-1", app.Host.Addr, "web;web1", first))
 }

@@ -62,8 +62,8 @@ func testSocketIO(s *site) {
 
 	// Behind a CDN, the visitors of one proxy still use all servers.
 	nginx := w.balancers[0]
-	s.printed(stickyRecipe, "  "+s.advice("examples/web-application.txt", "hash .*?;"))
-	key := s.advice("examples/sticky-sessions.txt", `\$http_x_forwarded_for`)
+	s.printed(stickyRecipe, "  "+s.advice("web-application.md", "hash .*?;"))
+	key := s.advice("web-application.md", `\$http_x_forwarded_for`)
 	nginx.edit(block{path: "/etc/serf/render/nginx.tmpl", replaced: "hash ", text: "hash " + key + " consistent;\n"})
 	awaitVisits(nginx, "20 proxied", "^web1 websocket\nweb2 websocket\nweb3 websocket\n$")
 }
