@@ -26,12 +26,6 @@ package lamport
 
 import "math"
 
-// A forged Lamport time is corrected only if few members have received it. A member sets its
-// Lamport clock back if eight consecutive peers are far behind it. If more than a fifth of the
-// members have accepted the forged time, the rest usually move their clocks forward instead. Events
-// in transit during this jump look too old and can be lost. HashiCorp Serf also ignores these
-// events, so keeping them would make a mixed cluster inconsistent.
-
 // AheadMax is how far ahead the time of a message may be. With a million intents per second, a
 // clock would need an hour to advance this far. An attacker would have to send 2^32 forged messages
 // to move a clock to the end of its range.
@@ -134,6 +128,12 @@ const (
 // beyond RestoreMax. It is set back if many consecutive peers are far behind, or if it is beyond
 // RestoreMax itself. Forged messages can move a whole cluster there, and new members, which do not
 // follow it, then correct it.
+//
+// A forged Lamport time is corrected only if few members have received it. A member sets its
+// Lamport clock back if eight consecutive peers are far behind it. If more than a fifth of the
+// members have accepted the forged time, the rest usually move their clocks forward instead. Events
+// in transit during this jump look too old and can be lost. HashiCorp Serf also ignores these
+// events, so keeping them would make a mixed cluster inconsistent.
 func (c *Clock) Follow(peer uint64) Outcome {
 	switch {
 	case peer == 0:

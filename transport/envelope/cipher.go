@@ -15,13 +15,13 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
+// Cipher is the encryption algorithm for sending. Members decrypt both, with any key of their
+// keyring.
+//
 // The second cipher is XChaCha20-Poly1305, whose long random nonces do not repeat. Its key is
 // derived from the configured key so that two ciphers never share a key. The cipher is configured
 // rather than negotiated, because an attacker could steer a negotiation towards the other cipher.
 // AES-GCM-SIV would be an alternative, but neither the standard library nor x/crypto provides it.
-
-// Cipher is the encryption algorithm for sending. Members decrypt both, with any key of their
-// keyring.
 type Cipher uint8
 
 const (

@@ -6,13 +6,6 @@ import (
 	"runtime/debug"
 )
 
-// Measurements compares the default with GOGC=100. To measure this, start a lone agent with each
-// value, run the following command against each agent's -http-addr simultaneously, and read their
-// CPU time and RssAnon from /proc. In three runs on a busy AMD EPYC, the default took 22 to 25 %
-// more time and used 4.7 MiB instead of 7.3 MiB.
-//
-//	curl -s --rate 300/s 'http://127.0.0.1:7380/{metrics,v1/members}#[1-3000]' > /dev/null
-
 // returnedBytesMin is the size of a buffer from which its memory is returned to the system.
 const returnedBytesMin = 4 << 20
 

@@ -12,14 +12,6 @@ import (
 	"serf/sim/testutil"
 )
 
-// "make bench" measures "serf release" with a script that only creates a file.
-//
-//   - time per server with 5 servers, excluding the -drain and -healthy-for waits (mean of 3
-//     releases): 1.2 s.
-//   - time for an agent that missed a release to run its install script after startup (slowest of
-//     3): 1.1 s.
-//   - idle traffic added by the handler on each of 50 servers: 32 B/s.
-
 // newReleaseSite starts n servers in a network namespace of their own. If they have a handler, it
 // creates the file NAME.VERSION, and v1 is released.
 func newReleaseSite(b *testing.B, n int, hasHandler bool) *site {

@@ -14,30 +14,6 @@ import (
 // This file handles a network as the value of "advertise". The host may lack an address in it for a
 // while, for example while a tunnel is down. That must not block a reload, so Resolve and Check
 // accept it, and only the start fails.
-//
-// Package agent/internal/advertise keeps the chosen address right while the agent runs. In rare
-// cases, the members take longer to agree on it, or the operator has to help:
-//
-//   - A few members can keep the old address, for example if they were cut off during the change
-//     (agent/internal/advertise/listing.go). With hundreds of members, this can last for hours. Run
-//     "serf leave" and start the agent again.
-//   - If HashiCorp Serf has already declared the agent failed, it accepts the new address only
-//     after removing the old record, which takes about 45 s. The agent cannot speed this up,
-//     because HashiCorp Serf ignores a leave for a failed member.
-//   - After a crash, the agent may return to its old address, such as a tunnel's. Suppose that you
-//     then remove the tunnel, and that the host's other private address is not on the default
-//     route's interface. The agent does not move to that address by itself. It waits until a
-//     member's list shows the agent at that address. That takes about half a minute, or a few
-//     minutes if all hosts lose the tunnel. If all members run HashiCorp Serf, the agent stays
-//     failed until you restart it.
-//   - If a NAT device forwards the new address but neither sends from it nor forwards packets from
-//     the inside, the address looks mistyped, and the log asks you to restart the agent with "serf
-//     leave". Wait until members list the agent as left before you start it, or they may keep the
-//     old address.
-//   - If the host runs a member in a container that other hosts cannot reach, the container and
-//     those hosts may need different addresses for the host's agent. If that agent restarts with a
-//     new address, it can settle on one that only the container can reach. Set advertise on the
-//     host, and give the container an address that all members can reach.
 
 // namesNetwork reports whether the value of "advertise" is meant as a network. No address or host
 // name has a slash.

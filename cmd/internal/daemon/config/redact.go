@@ -10,11 +10,6 @@ import (
 
 // This file replaces a secret that was given instead of the path of its file. That happens before
 // the value is used, so that no error, warning or report can quote it.
-//
-// A join address can be an exec: command. Because the arguments may contain a secret, the log and
-// -print-config truncate the command at the first setting or flag whose name contains a word such
-// as secret, token or password. However, -print-config shows the whole command if those settings
-// only refer to files, as in "--token-file PATH", and no later argument looks like a secret.
 
 // Paths returns the paths of all files that c names.
 func (c Config) Paths() (paths []string) {

@@ -18,10 +18,6 @@ import (
 	"serf/sim/real/process"
 )
 
-// The tests do not need a container engine. They read the archive with skopeo and umoci and
-// validate the manifests against the Kubernetes schemas. They also start the image in network
-// namespaces with each example's settings, run its health check and replace the key.
-
 const root = "../../../.."
 
 // run runs a program and returns its output. It fails the test if the program fails.
@@ -99,6 +95,10 @@ func TestImagesAreReproducible(t *testing.T) {
 }
 
 // container is an unpacked image.
+//
+// The tests do not need a container engine. They read the archive with skopeo and umoci and
+// validate the manifests against the Kubernetes schemas. They also start the image in network
+// namespaces with each example's settings, run its health check and replace the key.
 type container struct {
 	root   string
 	config imageConfig
