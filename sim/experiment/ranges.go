@@ -13,15 +13,15 @@ import (
 	"serf/sim/experiment/internal/report"
 )
 
-// Random trials are compared with measured ranges. Testing only that members eventually agree would
-// not reveal that the protocol had become slow or noisy. Limits chosen by hand rather than measured
-// are too loose to catch this kind of regression.
-
 // Ranges has the reference distribution of each value that checkups and small trials measure, by
 // kind of run and name. It is measured by running unchanged code many times; see ranges.txt.
 //
 // A value that is missing was always 0. All calculations use the logarithm of 1 + value, so that a
 // few extreme runs do not hide a change of the others.
+//
+// Random trials are compared with measured ranges. Testing only that members eventually agree would
+// not reveal that the protocol had become slow or noisy. Limits chosen by hand rather than measured
+// are too loose to catch this kind of regression.
 type Ranges map[string]*kindRanges
 
 type kindRanges struct {

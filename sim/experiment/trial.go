@@ -16,6 +16,9 @@ import (
 	"serf/sim"
 )
 
+// Trial is a random test run. It injects faults into a cluster, ends them, and checks that the
+// members agree again. DrawTrial draws all its parameters from one seed.
+//
 // A trial subjects up to 120 members to random faults, such as crashes, partitions, address
 // changes, incorrect clocks and slow links. snapshot_path, retry_join and replay_on_join are chosen
 // separately for each host. Members keep sending events and queries and changing their tags, even
@@ -25,9 +28,6 @@ import (
 // dead host's address. The two clusters must stay separate, and the members must agree within the
 // promised times. Only two things may take longer: whether a stopped member has failed or left, and
 // the health score, an agent's rating of its ability to probe.
-
-// Trial is a random test run. It injects faults into a cluster, ends them, and checks that the
-// members agree again. DrawTrial draws all its parameters from one seed.
 type Trial struct {
 	Seed    uint64
 	Hosts   int

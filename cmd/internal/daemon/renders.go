@@ -16,11 +16,6 @@ import (
 	"serf/agent/rpc"
 )
 
-// Releases fail while the agent of a load balancer with the tag lists_NAME has left or failed. If
-// you do nothing, each agent drops the load balancer from its member list after 24 hours or on its
-// next restart. Releases work again once this has happened on every server and on the host where
-// you run "serf release".
-
 const (
 	// renderReportsMax and renderTextBytesMax limit what clients can make the agent remember.
 	renderReportsMax   = 256

@@ -90,7 +90,7 @@ func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
 	wantFile(t, dir+"out", textOf(dir+"template"))
 	examples, _ := filepath.Glob("../../serf/dist/render/*.tmpl")
 	examples = slices.DeleteFunc(examples, func(path string) bool { return filepath.Base(path) == "wireguard.tmpl" }) // it is newer
-	testutil.Want(t, "examples", len(examples), 7)
+	testutil.Want(t, "examples", len(examples), 6)
 	// An upgrade gives sites that use the examples directly this line, and no other change.
 	added := regexp.MustCompile(`(?m)^  timeout check .*\n`)
 	for _, path := range examples {

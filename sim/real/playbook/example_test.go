@@ -7,10 +7,6 @@ import (
 	"testing"
 )
 
-// None of 3,120 requests were lost while upgrading serf on a load balancer and two web servers, and
-// none of 1,360 during a subsequent release and rollback. "make check-playbook
-// PLAYBOOK_TESTS=FirstRelease" measures this using one connection per request.
-
 const siteFile = "/etc/nginx/sites-enabled/zz-serf.conf"
 
 // setUpExample takes the first three steps of the guide, and returns the output of the playbook.
