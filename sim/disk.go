@@ -5,26 +5,33 @@ import (
 	"time"
 
 	"serf/membership/snapshot"
+	"serf/membership/valuetable"
 )
 
 // flushInterval is the maximum time for which the agent buffers records before it writes them. A
 // crash loses buffered records.
 const flushInterval = int64(500 * time.Millisecond)
 
-// disk holds the files that survive a crash: the snapshot and the keyring.
+// disk holds the files that survive a crash: the snapshot, the keyring and the shared values.
 type disk struct {
 	state   *snapshot.State // including records in pending
 	file    []byte          // the snapshot file
 	pending []byte          // buffered records
 	since   int64           // time of the first record in pending
 	keys    [][]byte        // nil: never stored
+	values  valuetable.Table
+
+	// modified is the file's modification time, and bufferedAt is since. Both are by the host's clock.
+	modified, bufferedAt time.Time
 }
 
-// append buffers a record. It is written after flushInterval at most.
-func (d *disk) append(now int64, r snapshot.Record) {
+// append buffers a record. It is written after flushInterval at most. shown is the time on the
+// host's clock.
+func (d *disk) append(now int64, shown time.Time, r snapshot.Record) {
 	d.flush(now)
 	if len(d.pending) == 0 {
 		d.since = now
+		d.bufferedAt = shown
 	}
 	d.pending = d.state.AppendRecord(d.pending, r)
 }
@@ -36,6 +43,7 @@ func (d *disk) flush(now int64) {
 	}
 	d.file = append(d.file, d.pending...)
 	d.pending = d.pending[:0]
+	d.modified = d.bufferedAt.Add(time.Duration(flushInterval))
 	if int64(len(d.file)) > d.state.CompactAbove(snapshot.CompactBytesMin) {
 		f := d.state.Image()
 		d.file = f.AppendCompacted(d.file[:0])
@@ -57,6 +65,26 @@ func (d *disk) open() *snapshot.Recovered {
 	}
 	r := d.state.Recovered()
 	return &r
+}
+
+// openSnapshot reads and dates the snapshot, as package agent/internal/snapfile does.
+func (h *host) openSnapshot() *snapshot.Recovered {
+	r := h.disk.open()
+	var knownAt time.Time
+	if r != nil {
+		if !r.WasAlone && len(r.Alive) > 0 {
+			r.KnownAt = h.disk.modified
+		}
+		knownAt = r.KnownAt
+	}
+	// The writes of a run that meets no peer must not make the members seem current.
+	for _, record := range []snapshot.Record{
+		{Kind: snapshot.RecordNode, Name: h.name},
+		{Kind: snapshot.RecordKnownAt, LTime: uint64(max(knownAt.UnixMilli(), 1))},
+	} {
+		h.disk.append(h.world.clock.now, h.now(), record)
+	}
+	return r
 }
 
 // Wipe erases the disk of host i, which must be down.

@@ -37,7 +37,7 @@ func (h *host) drain() {
 			h.disk.keys = e.Keys.Keys
 			h.cluster.KeysStored(h.now(), e.Keys.Generation, nil)
 		case membership.EffectSnapshot:
-			h.disk.append(h.world.clock.now, *e.Record)
+			h.disk.append(h.world.clock.now, h.now(), *e.Record)
 		case membership.EffectDone:
 			h.complete(e.Done)
 		case membership.EffectNameLost:
@@ -45,6 +45,9 @@ func (h *host) drain() {
 		}
 	}
 	h.look()
+	if h.world.hasValues {
+		h.noteValues()
+	}
 	if t := h.world.watch.tracer; t != nil {
 		t.endInput()
 	}

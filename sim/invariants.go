@@ -9,7 +9,7 @@ import (
 	"serf/sim/internal/checker"
 )
 
-// Invariants returns checkers of all invariants.
+// Invariants returns checkers of all invariants except that of Departures.
 func Invariants(w *World) (list []Checker) {
 	for _, c := range checker.All(readOnly{w}, w.Config(), checker.Limits{Hosts: cap(w.hosts), Inbox: inboxMax}) {
 		switch s := c.(type) {
@@ -50,6 +50,23 @@ func (c *settling) Settled(w *World) error { return c.settler.Settled(readOnly{w
 // for missing events: only an event that was sent later in virtual time may replace another one.
 type ExactlyOnceEvents struct{ settling }
 
+// Departures checks that restarts do not change which departed members a host knows. The comment of
+// checker.Departures states the rules and their exceptions.
+type Departures struct {
+	invariant
+	departures *checker.Departures
+}
+
+// NewDepartures returns a checker for World.Check.
+func NewDepartures(w *World) *Departures {
+	d := checker.NewDepartures(readOnly{w}, w.Config())
+	return &Departures{invariant{w, d}, d}
+}
+
+// Agree returns an error if the members do not yet know the departed members that they should.
+// Otherwise their lists are binding from now on. Call it only after World.Settled has succeeded.
+func (d *Departures) Agree() error { return d.departures.Agree(d.world.Now()) }
+
 // ErrDepartureDiffers means that a host that is down is failed in some tables and left in others.
 var ErrDepartureDiffers = checker.ErrDepartureDiffers
 
@@ -80,6 +97,7 @@ func (w *World) plain(s *Sight) *checker.Sight {
 		Kind: s.Kind, At: s.At, Host: s.Host, Life: s.Life, Member: s.Member, Was: s.Was, Is: s.Is, StatusIs: s.StatusIs,
 		Event: s.Event, Stamp: s.Stamp, Query: s.Query, Clocks: s.Clocks, Floor: s.Floor, Stats: s.Stats, Inbox: s.Inbox,
 		Recovered: s.Recovered, OnlyNew: s.OnlyNew, Late: s.Late, Step: s.Step,
+		Prune: s.Prune, Values: s.Values, Texts: s.Texts,
 	}
 	if s.Cause.Kind == CauseMessage {
 		p.Message = &s.Cause
@@ -114,6 +132,7 @@ func (r readOnly) Hosts() int                         { return r.w.Hosts() }
 func (r readOnly) Index(name string) int              { return r.w.Index(name) }
 func (r readOnly) Reaches(from, to int) bool          { return r.w.Network.reaches(from, to) }
 func (r readOnly) Members(i int) []*membership.Member { return r.w.View(i).Members }
+func (r readOnly) Known(i int) []*membership.Member   { return r.w.View(i).Known() }
 func (r readOnly) Stats(i int) membership.Stats       { return r.w.hosts[i].cluster.Stats() }
 
 func (r readOnly) Clocks(i int) (c Clocks) {

@@ -1,10 +1,6 @@
 package sim
 
-import (
-	"time"
-
-	"serf/membership"
-)
+import "serf/membership"
 
 // Startup holds the settings that determine how an agent returns to its cluster.
 type Startup struct {
@@ -40,9 +36,7 @@ func (h *host) applyStartup(c *membership.Config) {
 		}
 	}
 	if s.Snapshot {
-		c.SnapshotEnabled, c.Recovered = true, h.disk.open()
-		if c.Recovered != nil {
-			c.Recovered.KnownAt = time.Unix(0, h.disk.since+int64(h.skew))
-		}
+		c.SnapshotEnabled = true
+		c.Recovered = h.openSnapshot()
 	}
 }

@@ -20,6 +20,7 @@ type seen struct {
 	behind     time.Duration // see checker.Host.Behind
 	firstClock uint64        // the floorOf the first peer, or 0
 	joining    []int         // the targets of the Join commands in progress
+	valueSum   uint64        // of its shared values
 	// If there is only a tracer, these replace detector.
 	generation uint64
 	known      []Known // by host

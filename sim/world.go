@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -51,6 +50,8 @@ type Options struct {
 	Seeds []int
 	// Skew is the maximum by which the clocks of hosts are ahead of or behind virtual time.
 	Skew time.Duration
+	// Epoch is the time after 1970 that a correct clock shows when the simulation starts.
+	Epoch time.Duration
 	// Snapshots enables snapshots on the simulated disks. Restarted hosts recover from them.
 	Snapshots bool
 	// StartupOf, unless nil, returns the settings of a host, and Snapshots is ignored. Otherwise
@@ -75,7 +76,7 @@ func (o *Options) keys() [][]byte {
 // skew returns how far the clock of host i is ahead of virtual time.
 func (o *Options) skew(i int) time.Duration {
 	rng := rand.New(rand.NewPCG(o.Seed, 1<<63|uint64(i)))
-	return time.Duration((2*rng.Float64() - 1) * float64(o.Skew))
+	return o.Epoch + time.Duration((2*rng.Float64()-1)*float64(o.Skew))
 }
 
 // World is a simulated cluster: hosts, a network and a clock.
@@ -87,6 +88,9 @@ type World struct {
 	// Observe is called with each effect of each member before it is applied. It must not change
 	// the simulation or keep e. It may be nil.
 	Observe func(host int, e *membership.Effect)
+	// ObserveValues is called when the shared values of a host have changed, and when it has read
+	// them from its disk. It must not change the simulation. It may be nil.
+	ObserveValues func(host int)
 
 	options    Options
 	clock      clock
@@ -104,6 +108,7 @@ type World struct {
 	known      *membership.SharedState // nil unless Shared
 	populating bool                    // hosts start with all others in their member tables
 	tried      bool                    // Freeze, Slow, Block or Pace was called
+	hasValues  bool                    // SetValues was called
 	watch      watch
 	shared     processors
 	scratch    []byte // buffer for encoded states
@@ -251,6 +256,18 @@ func (w *World) StepClock(i int, d time.Duration) {
 	}
 }
 
+// ResetClock moves the clock of host i by d, as when a host boots with an empty battery. Unlike
+// StepClock, it lasts. It returns an error if the host is up.
+func (w *World) ResetClock(i int, d time.Duration) error {
+	h := &w.hosts[i]
+	if h.up {
+		return fmt.Errorf("sim: %s is up", h.name)
+	}
+	h.skew += d
+	w.see(Sight{Kind: SawReset, Host: i, Life: h.lives, Step: d})
+	return nil
+}
+
 // Join makes host i join the given hosts. It ignores old user events if the host's Startup does.
 func (w *World) Join(i int, others ...int) error { return w.JoinThen(i, others, nil) }
 
@@ -319,7 +336,7 @@ func (w *World) LeaveThen(i int, done func(*membership.Done)) error {
 func (w *World) ForceLeave(i, other int, prune bool) error {
 	h := &w.hosts[i]
 	return h.command(func(c *membership.Cluster, now time.Time) error {
-		w.see(Sight{Kind: SawForce, Host: i, Life: h.lives, Member: other})
+		w.see(Sight{Kind: SawForce, Host: i, Life: h.lives, Member: other, Prune: prune})
 		w.hosts[other].left = true
 		w.counts.Forced++
 		return c.ForceLeave(now, h.token(nil), w.hosts[other].name, prune)
@@ -334,19 +351,6 @@ func (w *World) SetTags(i int, tags map[string]string) error {
 		h.tags = tags
 	}
 	return err
-}
-
-// SetValues changes shared values on host i. Unlike an agent, it confirms the change with no member.
-func (w *World) SetValues(i int, texts map[string]string) (err error) {
-	down := w.hosts[i].command(func(c *membership.Cluster, now time.Time) error {
-		return c.WithValues(now, func(k *membership.ValueKeeper) { err = k.Write(now, texts, "") })
-	})
-	return errors.Join(down, err)
-}
-
-// Value returns the text of a shared value on host i, which must be up.
-func (w *World) Value(i int, name string) string {
-	return w.hosts[i].cluster.Values().Table.Entries[name].Text
 }
 
 // WithTag returns the tags that Options.TagsOf gives host i, and one more.

@@ -32,7 +32,8 @@ func TestEachScenarioNotesAFaultThatItOutlasts(t *testing.T) {
 	wants := map[string][2]int{
 		"idle": {0, 0}, "keys": {0, 0}, "faults": {0, 0},
 		"form": {1, 0}, "storm": {1, 0}, "event": {1, 0}, "query": {1, 0}, "tags": {1, 0},
-		"crash": {1, 1}, "power-off": {1, 1}, "plan": {2, 1},
+		"values": {1, 0},
+		"crash":  {1, 1}, "power-off": {1, 1}, "plan": {2, 1},
 		"partition": {0, 1}, // the shorter one needs no recovery
 	}
 	for _, s := range append(Scenarios(), planScenario) {

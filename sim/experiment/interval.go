@@ -10,7 +10,7 @@ import "serf/sim/experiment/internal/report"
 // same false failure. The following figures therefore have no interval in a single run, and need a
 // sweep of 2 seeds: reports of false failures, unless there were none; with faults, the time until
 // all members have reported a crash; and with HashiCorp's rules, that of gossipFigure. For the
-// figures that need more seeds, see seedsForInterval. Updates are events, tag changes or queries,
+// figures that need more seeds, see seedsForInterval. Updates are events, queries, or changes of tags or values,
 // totalled across all seeds.
 //
 // For the same reason, the study serf omits the interval for "periodic gossip only" if -runs
@@ -86,9 +86,9 @@ func (p *Params) seedsForInterval(scenario, key string, samples int) int {
 		if scenario == "faults" {
 			return skewedSeeds
 		}
-	case "event_p99", "event_last", "tags_all":
+	case "event_p99", "event_last", "tags_all", "values_all":
 		return seedsFor(slowestSamples)
-	case "event_half", "tags_half", "response_half":
+	case "event_half", "tags_half", "values_half", "response_half":
 		if p.gossipStalls() {
 			return seedsFor(stallSamples)
 		}

@@ -39,7 +39,10 @@ type failedTrial struct {
 func repeatTrials(t *testing.T, trials []failedTrial) {
 	for _, failed := range trials {
 		trial := DrawTrial(failed.seed, failed.hosts)
-		trial.hardships.large = false // these trials have failed with small events
+		// These trials have failed with small events, and without values or turnover.
+		trial.hardships.large = false
+		trial.hardships.values = false
+		trial.turnover = false
 		if out, err := trial.Run(); err != nil || out.Violation != nil {
 			t.Errorf("%v\nviolation %v, error %v\nearlier cause: %s", &trial, out.Violation, err, failed.why)
 		}

@@ -28,6 +28,9 @@ import (
 // dead host's address. The two clusters must stay separate, and the members must agree within the
 // promised times. Only two things may take longer: whether a stopped member has failed or left, and
 // the health score, an agent's rating of its ability to probe.
+//
+// Some trials also write shared values all the time: see trial_values.go. Some go on with restarts,
+// prunes and power cuts: see trial_turnover.go.
 type Trial struct {
 	Seed    uint64
 	Hosts   int
@@ -55,6 +58,7 @@ type Trial struct {
 
 	drawn     sim.Startup // Snapshots and Seeds, as DrawTrial has set them
 	tolerant  bool        // members have a tolerated pause
+	turnover  bool        // the trial ends with the steps of trial_turnover.go
 	hardships hardships
 	checkup   bool                // the trial stands for the checkup with the number Seed
 	only      []int               // the argument of Select, if it was called
@@ -128,6 +132,7 @@ func DrawTrial(seed uint64, hosts int) Trial {
 	t.Aftermath = drawAftermath(seed, t.Startups)
 	t.hardships = drawHardships(seed, t.Hosts, t.Faults)
 	t.tolerant = rand.New(rand.NewPCG(seed, randomStream("tolerant"))).IntN(5) == 0
+	t.turnover = drawTurnover(seed, t.Hosts)
 	t.Skew = max(0, drawTime(rng, -time.Hour, time.Hour)) // zero in half of the trials
 	t.Network.LatencyTail = max(0, drawTime(rng, -20*time.Millisecond, 20*time.Millisecond))
 	t.Network.Refuse = max(0, rng.Float64()*0.6-0.3)
@@ -165,9 +170,13 @@ func (t *Trial) String() string {
 	if t.tolerant {
 		timing += " with tolerated_pause"
 	}
+	extras := t.hardships.String()
+	if t.turnover {
+		extras += ", turnover"
+	}
 	return fmt.Sprintf("seed %d: %d hosts, %s, %s, loss %.3f, duplicate %.3f, reorder %.3f by %v, %sstreams refused %.3f, clocks within %v, encrypted %v, shared %v, "+
 		"%s%v, %d faults in %v", t.Seed, t.Hosts, timing, latencyText(n), n.Loss, n.Duplicate, n.Reorder, n.ReorderMax, limitText(n), n.Refuse,
-		t.Skew, t.Encrypted, t.Shared, startupText(t.startups()), &t.hardships, len(t.Faults), t.Chaos)
+		t.Skew, t.Encrypted, t.Shared, startupText(t.startups()), extras, len(t.Faults), t.Chaos)
 }
 
 func latencyText(n *sim.Network) string {
@@ -254,7 +263,9 @@ type Outcome struct {
 type trial struct {
 	*Trial
 	sim.Operator
-	load trialLoad
+	load       trialLoad
+	departures *sim.Departures
+	reassigned int // the host whose address a second cluster has, or -1
 }
 
 // Run runs the trial until its end or until an invariant is broken.
@@ -263,8 +274,9 @@ func (t *Trial) Run() (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	r := &trial{Trial: t, Operator: sim.Operator{World: w}}
+	r := &trial{Trial: t, Operator: sim.Operator{World: w}, departures: sim.NewDepartures(w), reassigned: -1}
 	w.Check(sim.Invariants(w)...)
+	w.Check(r.departures)
 	if t.check != nil {
 		w.Check(t.check)
 	}
@@ -281,6 +293,9 @@ func (t *Trial) Run() (Outcome, error) {
 		r.load.sizes = rand.New(rand.NewPCG(t.Seed, randomStream("sizes")))
 	}
 	r.load.step()
+	if t.hardships.values {
+		startValueLoad(w, t.Seed)
+	}
 	r.chaos()
 	out := Outcome{Trial: *t, Bound: promisedAgreement(t.Profile, t.Hosts)}
 	out.Calm = r.calm(out.Bound)
@@ -290,6 +305,10 @@ func (t *Trial) Run() (Outcome, error) {
 	r.aftermath(out.Bound)
 	out.measured = r.measure(out.Calm, w.Now()-begin)
 	r.lasting()
+	r.compareDepartures()
+	if t.turnover {
+		r.turnOver()
+	}
 	out.Hash, out.Counts, out.Virtual, out.Violation = w.Hash(), w.Counts(), w.Now(), w.Violation()
 	return out, r.Err
 }
@@ -303,6 +322,11 @@ func (t *Trial) options() sim.Options {
 		c.UserEventSizeLimit = eventbus.UserBytesMax
 	}
 	o := sim.Options{Seed: t.Seed, Hosts: t.Hosts, Network: t.Network, Cluster: &c, Direct: t.Direct, Shared: t.Shared, Skew: t.Skew}
+	if t.turnover {
+		o.Epoch = turnoverEpoch
+		c.ReconnectTimeout = turnoverFailedFor
+		c.TombstoneTimeout = turnoverLeftFor
+	}
 	startups := t.startups()
 	o.StartupOf = func(host int) sim.Startup { return startups[host] }
 	if t.Encrypted {

@@ -17,6 +17,7 @@ type hardships struct {
 	stepping bool // wall clocks step forward and back
 	equal    bool // hosts send events with the same name and payload
 	large    bool // many events do not fit into a packet
+	values   bool // hosts write shared values, until the end of the trial
 	// history, unless 0, is the number of events that are sent before the faults. One host then has
 	// a slow link, on which its state needs slowShare of the stream timeout.
 	history   int
@@ -54,6 +55,7 @@ func drawHardships(seed uint64, hosts int, faults []sim.Fault) hardships {
 	rng := rand.New(rand.NewPCG(seed, randomStream("hardship")))
 	h := hardships{stepping: rng.IntN(4) == 0, equal: rng.IntN(8) == 0}
 	h.large = rand.New(rand.NewPCG(seed, randomStream("large"))).IntN(5) == 0
+	h.values = rand.New(rand.NewPCG(seed, randomStream("values"))).IntN(4) == 0
 	if rng.IntN(8) > 0 || hosts > hostsSmallMax {
 		return h
 	}
@@ -69,7 +71,7 @@ func drawHardships(seed uint64, hosts int, faults []sim.Fault) hardships {
 }
 
 // addsTraffic reports whether the values of the trial cannot be compared with Ranges.
-func (h *hardships) addsTraffic() bool { return h.equal || h.large || h.history > 0 }
+func (h *hardships) addsTraffic() bool { return h.equal || h.large || h.values || h.history > 0 }
 
 // String describes each hardship after a comma.
 func (h *hardships) String() (s string) {
@@ -81,6 +83,9 @@ func (h *hardships) String() (s string) {
 	}
 	if h.large {
 		s += ", large events"
+	}
+	if h.values {
+		s += ", shared values"
 	}
 	if h.history > 0 {
 		s += fmt.Sprintf(", slow link at host %d with %d events", h.slowHost, h.history)

@@ -37,8 +37,10 @@ type Cluster interface {
 	// Reaches reports whether the network has a direct path.
 	Reaches(from, to int) bool
 
-	// Members, Stats, Clocks and EventAge describe the member of a host that is up.
+	// The other methods describe the member of a host that is up.
 	Members(i int) []*membership.Member
+	// Known returns the members and the remembered members, sorted by name.
+	Known(i int) []*membership.Member
 	Stats(i int) membership.Stats
 	Clocks(i int) Clocks
 	EventAge(i int, e *eventbus.Event) (least, most time.Duration)
@@ -73,6 +75,6 @@ func All(c Cluster, cfg membership.Config, limits Limits) []Checker {
 		incarnationMonotone{}, newNoResurrection(), legalTransition{}, newSelfOnlyRaises(), newBounded(cfg, limits),
 		newLamportMonotone(), newExactlyOnceEvents(cfg.Swim), newNoFalseLeave(), newInformed(), clocksMeet{}, keptNames{},
 		new(healthRecovers), newVerdictsHaveOrigins(), newNoFalseFailure(cfg.Swim), newNoOldEvents(c, cfg.Swim),
-		newQueriesArrive(c, cfg.Swim), newTimeInSpan(c, cfg.Swim),
+		newQueriesArrive(c, cfg.Swim), newTimeInSpan(c, cfg.Swim), newValuesKept(),
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/membership/valuetable"
 	"serf/swim"
 )
 
@@ -34,6 +35,9 @@ const (
 	SawSync
 	SawQuery
 	SawStep
+	SawReset
+	SawWrite
+	SawValues
 )
 
 // Sight is what a checker needs to know of a sim.Sight.
@@ -55,8 +59,11 @@ type Sight struct {
 	Recovered     bool // SawStart: from a snapshot
 	OnlyNew       bool // SawStart: it must not deliver user events from before
 	Late          bool // SawRecord: caused by an input that had been queued
+	Prune         bool // SawForce: the member is also removed
 	Fault         *Fault
 	Step          time.Duration
+	Values        *valuetable.Table // immutable
+	Texts         map[string]string
 	Message       fmt.Stringer // names the message that caused the change; nil for other inputs
 }
 

@@ -1,0 +1,205 @@
+package experiment
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"serf/sim"
+)
+
+// This file has the last part of some trials. Hosts die, are pruned and expire, while the others
+// restart in turn, miss some of it, or all lose power. The network is healthy, and the members must
+// agree about the departed ones after each step: see sim.Departures.
+
+const (
+	// turnoverEpoch gives the clocks a plausible date. A snapshot cannot store one before 1970.
+	turnoverEpoch = 57 * 365 * 24 * time.Hour
+	// turnoverFailedFor and turnoverLeftFor are the times until a member expires. They are longer
+	// than the earlier parts of a trial. Only a power cut lasts that long, because it costs nothing.
+	turnoverFailedFor = 3 * time.Hour
+	turnoverLeftFor   = 2 * time.Hour
+	turnoverSteps     = 4
+	// bootWithin is the time in which all hosts start after a power cut.
+	bootWithin = 20 * time.Second
+	// diskRest is the time after which the snapshots have the last agreement, and are clearly newer
+	// than those of hosts that went down before it.
+	diskRest = 5 * time.Second
+	// wrongClockMax is the largest error of a clock after a boot.
+	wrongClockMax = 2 * turnoverFailedFor
+)
+
+// drawTurnover draws whether a trial has a turnover. Restarts of a large cluster are expensive.
+func drawTurnover(seed uint64, hosts int) bool {
+	oneIn := 3
+	if hosts > chaosHosts {
+		oneIn = 10
+	}
+	return rand.New(rand.NewPCG(seed, randomStream("turnover"))).IntN(oneIn) == 0
+}
+
+// compareDepartures ends the load and the lasting faults. The members must then agree about the hosts
+// that the trial has stopped.
+func (t *trial) compareDepartures() {
+	t.load.ended = true
+	t.World.RemoveRules()
+	t.agreeOnDepartures("of the lasting faults")
+}
+
+// agreeOnDepartures waits until the members agree about the running and the departed ones. A better
+// list of departed members spreads only by periodic push/pulls.
+func (t *trial) agreeOnDepartures(since string) {
+	w := t.World
+	t.settle(promisedAgreement(t.Profile, t.Hosts), since)
+	begin := w.Now()
+	bound := departureRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
+	var err error
+	if !w.RunUntil(bound, time.Second, func() bool { err = t.departures.Agree(); return err == nil }) {
+		w.Break(t.departures.Name(), fmt.Errorf("did not agree within %v %s: %w", w.Now()-begin, since, err))
+	}
+}
+
+// turnover is the turnover of a trial in progress.
+type turnover struct {
+	*trial
+	rng *rand.Rand
+	// absent are hosts that are down and will return. They miss the steps in between.
+	absent []int
+	// dead are hosts that are down for good, and have not been pruned.
+	dead []int
+}
+
+// turnOver runs random steps, each of which follows a change of the departed members.
+func (t *trial) turnOver() {
+	o := &turnover{trial: t, rng: rand.New(rand.NewPCG(t.Seed, randomStream("steps")))}
+	o.startAll()
+	for range turnoverSteps {
+		if t.World.Violation() != nil || t.Err != nil {
+			return
+		}
+		o.switchSomeOff()
+		o.changeDepartures()
+		switch o.rng.IntN(4) {
+		case 0:
+			o.restartInTurn()
+		case 1:
+			o.cutPower(drawTime(o.rng, time.Second, time.Minute))
+		case 2:
+			// Some of the departed members expire during the cut, or soon after it.
+			o.cutPower(drawTime(o.rng, turnoverLeftFor/2, turnoverFailedFor+turnoverLeftFor/2))
+		case 3:
+			o.boot(o.takeAbsent(), "of the return of absent hosts")
+		}
+	}
+}
+
+// startAll starts the hosts that earlier faults have stopped, so that enough members remain.
+func (o *turnover) startAll() {
+	var down []int
+	for i := range o.World.Hosts() {
+		if !o.World.Up(i) && i != o.reassigned {
+			down = append(down, i)
+		}
+	}
+	o.boot(down, "of the start of all hosts")
+}
+
+// running returns the hosts that are up, in random order.
+func (o *turnover) running() []int {
+	return slices.DeleteFunc(o.rng.Perm(o.World.Hosts()), func(i int) bool { return !o.World.Up(i) })
+}
+
+func (o *turnover) takeAbsent() []int {
+	absent := o.absent
+	o.absent = nil
+	return absent
+}
+
+// agree waits for an agreement, and until the disks have it.
+func (o *turnover) agree(since string) {
+	o.agreeOnDepartures(since)
+	o.World.Run(diskRest)
+}
+
+// switchSomeOff may stop up to two hosts, whose snapshots then become outdated.
+func (o *turnover) switchSomeOff() {
+	up := o.running()
+	n := min(o.rng.IntN(3), len(up)-2)
+	if n <= 0 {
+		return
+	}
+	o.absent = append(o.absent, up[:n]...)
+	o.apply(sim.Fault{Kind: sim.FaultKill, Hosts: up[:n]})
+	o.agree("of the stop of some hosts")
+}
+
+// changeDepartures lets a host die or leave, and may force one to leave or prune it.
+func (o *turnover) changeDepartures() {
+	if up := o.running(); len(up) > 2 || (len(up) == 2 && len(o.absent) > 0) {
+		kind := []sim.FaultKind{sim.FaultKill, sim.FaultKill, sim.FaultDepart}[o.rng.IntN(3)]
+		f := sim.Fault{Kind: kind, Hosts: up[:1]}
+		o.dead = append(o.dead, up[0])
+		o.apply(f)
+		o.World.Run(f.Duration() + time.Second)
+		o.agree("of a departure")
+	}
+	if len(o.dead) == 0 || o.rng.IntN(3) == 0 {
+		return
+	}
+	k := o.rng.IntN(len(o.dead))
+	f := sim.Fault{Kind: sim.FaultForce, Hosts: []int{o.dead[k]}, By: o.running()[0]}
+	if o.rng.IntN(4) > 0 {
+		f.Kind = sim.FaultPrune
+		o.dead = slices.Delete(o.dead, k, k+1)
+	}
+	o.apply(f)
+	o.World.Run(diskRest)
+	o.agree("of a " + f.Kind.String())
+}
+
+// restartInTurn restarts all running hosts, up to half of them at a time.
+func (o *turnover) restartInTurn() {
+	up := o.running()
+	if len(up) < 2 {
+		return
+	}
+	size := max(1, len(up)/(2+o.rng.IntN(2)))
+	for batch := range slices.Chunk(up, size) {
+		o.apply(sim.Fault{Kind: sim.FaultKill, Hosts: batch})
+		o.World.Run(drawTime(o.rng, 0, 10*time.Second))
+		o.boot(batch, "of a rolling restart")
+	}
+}
+
+// cutPower stops all hosts for d. The absent ones return with them.
+func (o *turnover) cutPower(d time.Duration) {
+	up := o.running()
+	o.apply(sim.Fault{Kind: sim.FaultKill, Hosts: up})
+	o.World.Run(d)
+	o.boot(append(up, o.takeAbsent()...), fmt.Sprintf("of a power cut of %v", d))
+}
+
+// boot starts hosts in random order, and waits for an agreement. Some have lost their disks, and one
+// may have a wrong clock.
+func (o *turnover) boot(hosts []int, since string) {
+	if len(hosts) == 0 {
+		return
+	}
+	w := o.World
+	if o.rng.IntN(3) == 0 {
+		host := hosts[o.rng.IntN(len(hosts))]
+		if err := w.ResetClock(host, drawTime(o.rng, 0, 2*wrongClockMax)-wrongClockMax); err != nil {
+			o.Err = err
+		}
+	}
+	within := drawTime(o.rng, 0, bootWithin)
+	for _, i := range hosts {
+		if o.rng.IntN(5) == 0 {
+			w.Wipe(i)
+		}
+		w.At(drawTime(o.rng, 0, within), func() { o.Start(i) })
+	}
+	w.Run(within + time.Second)
+	o.agree(since)
+}

@@ -1,0 +1,311 @@
+package checker
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership"
+)
+
+const (
+	// expirySlack covers the interval between two searches for expired members, and rounded ages.
+	expirySlack = time.Minute
+	// refutedPruneTime is how long a prune outlasts its refutation, with time for gossip.
+	refutedPruneTime = 2*time.Minute + 15*time.Second
+	// recordTime is the time after which a snapshot has the age of a member that never returned from
+	// a power cut.
+	recordTime = 20 * time.Second
+)
+
+// Departures checks what members know about the hosts that are down, whether they have seen these
+// depart or remember them. The caller asks for an agreement whenever the members have been in contact
+// for a while:
+//
+//   - All members list the same hosts, with the same status.
+//   - A host stays in the lists, with its tags, until it is pruned or expires. A prune of a running
+//     host counts if the host goes down within refutedPruneTime.
+//   - A host that was pruned or has expired is in no list, and never returns to one.
+//
+// A member that has been running since the last agreement must keep the last two rules at all times.
+// The clocks of the hosts are no excuse, except where stated below.
+//
+// Members may differ about a host in these cases:
+//
+//   - It went down while a member that had joined did not list it. That happens if it has returned
+//     during a partition.
+//   - It was forced to leave, and no running member has seen it depart. Only such a member tells
+//     those that have missed the forced leave.
+//
+// After a time without any running host, the members must only agree, unless one of them has started
+// with its snapshot from the last agreement, and with the clock that it had then. A host that
+// does not return from such a power cut counts as failed since its end. Its age begins again if the
+// next cut follows within recordTime.
+type Departures struct {
+	cluster            Cluster
+	failedFor, leftFor time.Duration // until a member expires
+
+	hosts   []departureHost
+	running int
+	// hadPowerCut reports that all hosts have been down since the last agreement, and isForgotten
+	// that none of them has brought that agreement back so far.
+	hadPowerCut, isForgotten bool
+}
+
+// departureHost is the state of one host, as a member with a list and as an entry in the lists.
+type departureHost struct {
+	hasJoined  bool          // in this run
+	isWitness  bool          // it has been running since the last agreement
+	keepsProof bool          // it took part in the last agreement, has not left, and has the same clock
+	prunedAt   time.Duration // the latest prune, or 0
+
+	// The other fields are reset when the host starts.
+	downAt      time.Duration
+	wasMissed   bool // a member that had joined did not list it when it went down
+	wasForced   bool // to leave, with or without a prune
+	isPruned    bool // since the last agreement
+	mayBePruned bool // it went down soon after a prune
+	standing    standing
+	tags        map[string]string // on which all members have agreed, or nil
+	listedAt    time.Duration     // the first agreement that listed it as departed, or 0
+	isPresumed  bool              // that agreement followed a power cut
+}
+
+// standing is what the last agreement says about a host.
+type standing uint8
+
+const (
+	undecided standing = iota
+	listed
+	removed
+)
+
+// NewDepartures returns the checker for a cluster whose members have the configuration cfg.
+func NewDepartures(c Cluster, cfg membership.Config) *Departures {
+	return &Departures{cluster: c, failedFor: cfg.ReconnectTimeout, leftFor: cfg.TombstoneTimeout}
+}
+
+// Name implements Checker.
+func (*Departures) Name() string { return "same-departures" }
+
+// See implements Checker.
+func (c *Departures) See(s *Sight) error {
+	for len(c.hosts) <= max(s.Host, s.Member) {
+		c.hosts = append(c.hosts, departureHost{})
+	}
+	h := &c.hosts[s.Host]
+	switch s.Kind {
+	case SawStart:
+		*h = departureHost{keepsProof: h.keepsProof && s.Recovered, prunedAt: h.prunedAt}
+		c.running++
+		c.isForgotten = c.isForgotten && !h.keepsProof
+	case SawSync:
+		h.hasJoined = true
+	case SawLeave, SawReset:
+		h.keepsProof = false
+	case SawCrash:
+		c.noteCrash(s.Host, s.At)
+	case SawForce:
+		c.hosts[s.Member].noteForce(s)
+	case SawChanged:
+		if h.isWitness {
+			return c.checkWitness(s.Host, s.At)
+		}
+	}
+	return nil
+}
+
+func (h *departureHost) noteForce(s *Sight) {
+	h.wasForced = true
+	if s.Prune {
+		h.isPruned = true
+		h.prunedAt = s.At
+	}
+}
+
+func (c *Departures) noteCrash(host int, now time.Duration) {
+	h := &c.hosts[host]
+	h.downAt = now
+	h.hasJoined = false
+	h.isWitness = false
+	h.mayBePruned = h.prunedAt != 0 && now-h.prunedAt < refutedPruneTime
+	for viewer := range c.hosts {
+		if c.hosts[viewer].hasJoined && c.entry(viewer, host) == nil {
+			h.wasMissed = true
+		}
+	}
+	c.running--
+	if c.running == 0 {
+		c.notePowerCut(now)
+	}
+}
+
+func (c *Departures) notePowerCut(now time.Duration) {
+	c.hadPowerCut = true
+	c.isForgotten = true
+	for i := range c.hosts {
+		if h := &c.hosts[i]; h.isPresumed && now-h.listedAt < recordTime {
+			h.listedAt = 0
+		}
+	}
+}
+
+// entry returns a host in the list of a running member, or nil.
+func (c *Departures) entry(viewer, host int) *membership.Member {
+	return find(c.cluster.Known(viewer), c.cluster.Host(host).Name)
+}
+
+func find(members []*membership.Member, name string) *membership.Member {
+	i, found := slices.BinarySearchFunc(members, name, func(m *membership.Member, name string) int {
+		return cmp.Compare(m.Name, name)
+	})
+	if !found {
+		return nil
+	}
+	return members[i]
+}
+
+func (c *Departures) checkWitness(viewer int, now time.Duration) error {
+	for host := range c.hosts {
+		if c.hosts[host].standing == undecided || c.cluster.Host(host).Up {
+			continue
+		}
+		if err := c.keepsStanding(viewer, host, now); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepsStanding returns an error if a member contradicts the last agreement about a host that is down.
+func (c *Departures) keepsStanding(viewer, host int, now time.Duration) error {
+	h, m := &c.hosts[host], c.entry(viewer, host)
+	mayExpire := now-h.downAt > min(c.failedFor, c.leftFor)-expirySlack
+	switch {
+	case h.standing == removed && m != nil:
+		return fmt.Errorf("n%05d lists n%05d as %v, although all members had removed it", viewer, host, m.Status)
+	case h.standing == listed && m == nil && !h.isPruned && !h.mayBePruned && !mayExpire:
+		return fmt.Errorf("n%05d does not list n%05d, which has neither been pruned nor expired", viewer, host)
+	case m != nil && h.tags != nil && !maps.Equal(m.Tags, h.tags):
+		return fmt.Errorf("n%05d lists n%05d with the tags %v, not %v", viewer, host, m.Tags, h.tags)
+	}
+	return nil
+}
+
+// Agree returns an error if the members break a rule. Otherwise their lists are the new agreement.
+func (c *Departures) Agree(now time.Duration) error {
+	var viewers []int
+	for i := range c.hosts {
+		if c.cluster.Host(i).stays() {
+			viewers = append(viewers, i)
+		}
+	}
+	for host := range c.hosts {
+		if h := c.cluster.Host(host); h.Up || !h.Started {
+			continue
+		}
+		if err := c.compare(viewers, host, now); err != nil {
+			return err
+		}
+	}
+	for host := range c.hosts {
+		c.decide(viewers, host, now)
+	}
+	c.hadPowerCut = false
+	c.isForgotten = false
+	return nil
+}
+
+// compare checks the entries of a host that is down.
+func (c *Departures) compare(viewers []int, host int, now time.Duration) error {
+	for _, viewer := range viewers {
+		if !c.isForgotten {
+			if err := cmp.Or(c.keepsStanding(viewer, host, now), c.hasRemoved(viewer, host, now)); err != nil {
+				return err
+			}
+		}
+		first, own := statusOf(c.entry(viewers[0], host)), statusOf(c.entry(viewer, host))
+		if first != own && !c.mayDiffer(viewers, host, first, own) {
+			return fmt.Errorf("n%05d lists n%05d as %v, but n%05d lists it as %v", viewers[0], host, first, viewer, own)
+		}
+	}
+	return nil
+}
+
+func statusOf(m *membership.Member) eventbus.Status {
+	if m == nil {
+		return eventbus.StatusNone
+	}
+	return m.Status
+}
+
+// hasRemoved returns an error if a member lists a host that it should have removed by now.
+func (c *Departures) hasRemoved(viewer, host int, now time.Duration) error {
+	h, m := &c.hosts[host], c.entry(viewer, host)
+	if m == nil {
+		return nil
+	}
+	timeout := c.failedFor
+	if m.Status == eventbus.StatusLeft {
+		timeout = c.leftFor
+	}
+	switch {
+	case h.isPruned && h.listedAt != 0:
+		return fmt.Errorf("n%05d lists n%05d as %v, although it was pruned", viewer, host, m.Status)
+	case h.listedAt != 0 && now-h.listedAt > timeout+expirySlack:
+		return fmt.Errorf("n%05d lists n%05d as %v, although it departed over %v ago", viewer, host, m.Status, now-h.listedAt)
+	}
+	return nil
+}
+
+// mayDiffer reports whether an exception allows two members to list a host with these statuses.
+func (c *Departures) mayDiffer(viewers []int, host int, a, b eventbus.Status) bool {
+	h := &c.hosts[host]
+	if a == eventbus.StatusNone || b == eventbus.StatusNone {
+		return h.wasMissed
+	}
+	sawItDepart := func(viewer int) bool {
+		return statusOf(find(c.cluster.Members(viewer), c.cluster.Host(host).Name)) == eventbus.StatusLeft
+	}
+	return h.wasForced && !slices.ContainsFunc(viewers, sawItDepart)
+}
+
+// decide records what the members agree on about a host.
+func (c *Departures) decide(viewers []int, host int, now time.Duration) {
+	h := &c.hosts[host]
+	h.isWitness = slices.Contains(viewers, host)
+	h.keepsProof = h.isWitness
+	h.isPruned = false
+	var entries []*membership.Member
+	for _, viewer := range viewers {
+		if m := c.entry(viewer, host); m != nil {
+			entries = append(entries, m)
+		}
+	}
+	if c.isForgotten {
+		h.listedAt = 0 // the age may have begun again
+	}
+	h.tags = nil
+	switch {
+	case len(entries) == 0:
+		h.standing = removed
+	case len(entries) < len(viewers):
+		h.standing = undecided
+	case h.isWitness:
+		h.standing = listed // if it goes down, all must notice
+	default:
+		h.standing = listed
+		h.mayBePruned = false
+		if h.listedAt == 0 {
+			h.listedAt = now
+			h.isPresumed = c.hadPowerCut
+		}
+		differs := func(m *membership.Member) bool { return !maps.Equal(m.Tags, entries[0].Tags) }
+		if !slices.ContainsFunc(entries, differs) {
+			h.tags = entries[0].Tags
+		}
+	}
+}
