@@ -6,6 +6,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/membership/valuetable"
 	"serf/sim/internal/checker"
 )
 
@@ -57,6 +58,12 @@ const (
 	SawQuery = checker.SawQuery
 	// SawStep: the wall clock of the host has moved by Step.
 	SawStep = checker.SawStep
+	// SawReset: the clock of the host, which is down, has moved by Step.
+	SawReset = checker.SawReset
+	// SawWrite: the host's application has set Texts, and the host now has Values.
+	SawWrite = checker.SawWrite
+	// SawValues: the host's shared values have changed to Values, or it has read them from its disk.
+	SawValues = checker.SawValues
 )
 
 // Known is the state of a member in a failure detector: whether it is There, its Status and its
@@ -84,8 +91,11 @@ type Sight struct {
 	Recovered           bool // SawStart: from a snapshot
 	OnlyNew             bool // SawStart: it must not deliver user events from before
 	Late                bool // SawRecord: caused by an input that had been queued
+	Prune               bool // SawForce: the member is also removed
 	Fault               *Fault
 	Step                time.Duration
+	Values              *valuetable.Table
+	Texts               map[string]string
 	Cause               Cause // the last input before the change
 }
 
@@ -115,6 +125,12 @@ func (s *Sight) String() string {
 		return head + fmt.Sprintf("sends the query %q to %v", s.Query.Name, s.Query.Nodes)
 	case SawStep:
 		return head + fmt.Sprintf("steps its clock by %v", s.Step)
+	case SawReset:
+		return head + fmt.Sprintf("will boot with its clock moved by %v", s.Step)
+	case SawWrite:
+		return head + fmt.Sprintf("changes %d values at stamp %d", len(s.Texts), s.Values.Latest())
+	case SawValues:
+		return head + fmt.Sprintf("has %d values up to stamp %d", len(s.Values.Values()), s.Values.Latest())
 	case SawSync:
 		return head + "has joined"
 	case SawClocks:
