@@ -1,6 +1,7 @@
 """How Ansible calls a step, and what a step finds from runs of other versions."""
 from __future__ import annotations
 
+import base64
 import json
 import subprocess
 import sys
@@ -32,15 +33,12 @@ class Call(unittest.TestCase):
         self.assertEqual(decision["changes"], {"a": ["write a file"]})
         self.assertEqual(decision["orders"]["a"]["key"], "old")
 
-    def test_a_lock_out_needs_all_hosts_and_names_none_of_them(self) -> None:
+    def test_a_lock_out_gets_a_new_key(self) -> None:
         plans = [("a", json.dumps(asdict(propose(running("a")))), "")]
-        result = call_decide(listed=["a"], plans=plans, surveys=[], lock_out="x, y")
-        orders = json.loads(result.stdout)["orders"]["a"]
-        self.assertEqual((orders["locked_out"], len(orders["next_key"])), (["x", "y"], 44))
-        result = call_decide(listed=["a"], plans=plans, surveys=[], lock_out="a")
-        self.assertIn("Remove a from the inventory", result.stderr)
-        result = call_decide(listed=["a", "b"], plans=plans, surveys=[], lock_out="x")
-        self.assertIn("--limit omits b", result.stderr)
+        result = call_decide(listed=["a"], plans=plans, surveys=[], lock_out="x")
+        decision = json.loads(result.stdout)
+        self.assertTrue(decision["order"]["locks_out"])
+        self.assertEqual(len(base64.b64decode(decision["orders"]["a"]["next_key"])), 32)
 
     def test_each_problem_gets_one_line(self) -> None:
         result = call_decide(listed=[], plans=[("a", "", 'No\n"x".'), ("b", "", "No.")], surveys=[])

@@ -98,6 +98,19 @@ class Values(unittest.TestCase):
             "retry_join": ["file:/etc/serf/seeds", "a"],
             "encrypt_key_file": host.KEY, "keyring_file": host.KEYRING, "tags_file": host.TAGS})
 
+    def test_seeds_have_the_port_of_the_agent(self) -> None:
+        for bind, want in [(None, 7946), ("0.0.0.0", 7946), ("::", 7946), ("fd00::2", 7946),
+                           ("0.0.0.0:8000", 8000), (":8000", 8000), ("[::]:8000", 8000)]:
+            with self.subTest(bind):
+                files = wanted(serf_seeds=["10.0.0.2", "fd00::3"],
+                               serf_settings={"bind": bind} if bind else {}).files
+                self.assertEqual(files[host.SEEDS].content.decode(),
+                                 f"10.0.0.2:{want}\n[fd00::3]:{want}\n")
+
+    def test_other_seeds_do_not_change_the_configuration(self) -> None:
+        self.assertEqual(wanted(serf_seeds=["10.0.0.9"]).files[host.CONFIG],
+                         wanted().files[host.CONFIG])
+
     def test_tags(self) -> None:
         self.assertEqual(wanted(serf_tags={"port_http": 65535, "a": "010"}).tags,
                          {"port_http": "65535", "a": "010"})
@@ -110,7 +123,8 @@ class Values(unittest.TestCase):
         entries = [file(dest="/none/empty", content=None, src="a"), file(mode="644"),
                    file(dest="/none/b", content=None, src="b")]
         files = wanted(":\n:Yg==\n", serf_files=entries).files
-        self.assertEqual(list(files), ["/none/empty", "/none/a", "/none/b", host.SEEDS, host.CONFIG])
+        self.assertEqual(list(files),
+                         ["/none/empty", "/none/a", "/none/b", host.SEEDS, host.CONFIG])
         self.assertEqual([f.content for f in files.values()][:3], [b"", SECRET.encode(), b"b"])
         self.assertEqual(files["/none/a"][1:], (USER.pw_uid, USER.pw_gid, 0o644))
 

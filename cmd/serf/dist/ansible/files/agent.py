@@ -92,8 +92,9 @@ class Agent:
         self.view: str = info["view"]["state"]
         self.checks: dict[str, str] = info.get("checks", {})
 
-    def run(self, *words: str, check: bool = True) -> subprocess.CompletedProcess[str]:
-        return host.run("serf", *words, check=check, env=self.env)
+    def run(self, *words: str, check: bool = True,
+            stdin: str = "") -> subprocess.CompletedProcess[str]:
+        return host.run("serf", *words, check=check, stdin=stdin, env=self.env)
 
     def ask(self, *words: str, check: bool = True) -> Any:
         try:

@@ -36,6 +36,8 @@ class Facts:
     known_keys: list[str]  # digests of the keys that the cluster had in earlier runs
     unfinished: bool  # an earlier run has begun a change, but has not verified it
     has_new_key_file: bool = False  # the agent would reject key_file, because it never had that key
+    revoked_keys: list[str] = field(default_factory=list)  # digests; lock-outs replaced these keys
+    locked_out: list[str] = field(default_factory=list)  # the members that these lock-outs named
     name: str | None = None  # of the running agent
     view: str | None = None  # the state of its view, such as "joined"
     alive: dict[str, str] = field(default_factory=dict)  # the IP addresses of the members, by name
@@ -72,6 +74,8 @@ class Orders:
     silent: list[str]  # the hosts outside --limit that could not be inspected
     next_key: str | None = None  # replaces key in a lock-out
     locked_out: list[str] = field(default_factory=list)  # the members that must not get next_key
+    missed_lock_out: bool = False  # the host has a key that a lock-out has replaced
+    prune: list[str] = field(default_factory=list)  # the members that were locked out meanwhile
 
 
 @dataclass

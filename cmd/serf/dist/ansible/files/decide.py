@@ -6,6 +6,7 @@ import json
 import os
 from typing import Dict
 
+import lockout
 from data import Decision, Facts, Order, Orders, Proposal
 from host import Stop, digest
 
@@ -24,28 +25,11 @@ def main(listed: list[str], plans: list[tuple[str, str, str]],
     if problems:
         raise Stop(*(f"{', '.join(names)}: {text}" for text, names in problems.items()))
     run = {name: Proposal(Facts(**h.pop("facts")), **h) for name, h in inside.items()}
-    decision = decide(listed, run, {name: Facts(**h) for name, h in outside.items()})
+    others = {name: Facts(**h) for name, h in outside.items()}
+    decision = decide(listed, run, others)
     if lock_out is not None:
-        add_lock_out(decision, listed, run, lock_out)
+        lockout.order(decision, lock_out, generate_key(), listed, run, others)
     return decision
-
-
-def add_lock_out(decision: Decision, listed: list[str], run: Run, lock_out: str) -> None:
-    """Orders a new key for the run's hosts. lock_out is empty if only the key has leaked."""
-    names = [text.strip() for text in lock_out.split(",") if text.strip()]
-    own = {*listed, *(p.new_name for p in run.values()), *(p.facts.name for p in run.values())}
-    if own & set(names):
-        raise Stop(f"Remove {', '.join(sorted(own & set(names)))} from the inventory. Otherwise this "
-                   "or the next run would hand over the new key.")
-    omitted = [name for name in listed if name not in run]
-    if omitted:
-        raise Stop(f"A lock-out needs all hosts, but --limit omits {', '.join(omitted)}. If a host "
-                   "is down, remove it from the inventory for now, and add it to serf_lock_out.")
-    key = generate_key()
-    decision.order.locks_out = True
-    for name, orders in decision.orders.items():
-        orders.next_key, orders.locked_out = key, names
-        decision.changes[name].append("replace the key" + "".join(f", lock out {n}" for n in names))
 
 
 def decide(listed: list[str], run: Run, others: Hosts) -> Decision:
@@ -57,7 +41,9 @@ def decide(listed: list[str], run: Run, others: Hosts) -> Decision:
             raise Stop(f"{', '.join(names)} point to the same host. Give each its own "
                        "ansible_host.")
 
-    key = find_key(hosts) or create_key(hosts, silent)
+    late = lockout.late_hosts(hosts)
+    hosts.update({name: lockout.without_view(hosts[name]) for name in late})
+    key = find_key({n: h for n, h in hosts.items() if n not in late}) or create_key(hosts, silent)
     require_no_new_key_file(run, key)
     final_names = {name: run[name].new_name if name in run else h.name for name, h in hosts.items()}
     require_unique_names(run, hosts, final_names)
@@ -66,12 +52,18 @@ def decide(listed: list[str], run: Run, others: Hosts) -> Decision:
     elif any(hosts[name].key != key for name in run):
         require_witness(key, hosts, silent)
 
-    changes = {name: run[name].changes + describe_key(hosts[name], key) for name in run}
+    changes = {name: run[name].changes + describe_key(hosts[name], key, name in late)
+               for name in run}
     members = [member for name, member in final_names.items()
                if member and (name in run or hosts[name].is_joined)]
     orders = {name: Orders(key=key, old_key=hosts[name].key, package=run[name].package,
                            peers=peers(name, hosts, final_names), members=members, silent=silent)
               for name in run}
+    excluded = {member for h in hosts.values() for member in h.locked_out} - {*listed, *members}
+    for name in run:
+        orders[name].missed_lock_out = name in late
+        if hosts[name].known_keys and hosts[name].key != key:  # Its key may have been deleted.
+            orders[name].prune = sorted(excluded)
     return Decision(changes, order({name: hosts[name] for name in run if changes[name]}), orders)
 
 
@@ -144,7 +136,10 @@ def generate_key() -> str:
     return base64.b64encode(os.urandom(32)).decode()
 
 
-def describe_key(h: Facts, key: str) -> list[str]:
+def describe_key(h: Facts, key: str, is_late: bool) -> list[str]:
+    if is_late:
+        return ["replace the key and delete the snapshot and the values, because the host missed "
+                "a lock-out"]
     if h.key not in (None, key):
         return ["replace the key, because the host missed a rotation"]
     if h.key_file != key or digest(key) not in h.known_keys:

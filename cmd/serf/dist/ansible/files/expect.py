@@ -2,9 +2,15 @@
 from __future__ import annotations
 
 import host
+import state
 from agent import Agent
 from data import Inventory, Orders
 
 
 def main(inventory: Inventory, orders: Orders) -> None:
-    host.run("serf", "keys", "-expect=-", stdin=orders.next_key or "", env=Agent().env)
+    key = orders.next_key or ""
+    # The record comes first, because the run may be interrupted directly after the switch.
+    with state.edit() as stored:
+        stored.lock_outs[host.digest(key)] = {
+            "keys": sorted({*stored.keys, host.digest(orders.key)}), "members": orders.locked_out}
+    Agent().run("keys", "-expect=-", stdin=key)

@@ -26,6 +26,9 @@ class State:
     tags: list[str] = field(default_factory=list)  # the names of those that the playbook has set
     files: list[str] = field(default_factory=list)  # those of serf_files that it has created
     keys: list[str] = field(default_factory=list)  # digests of the cluster's keys in earlier runs
+    # For the digest of the new key of each lock-out, the digests of the earlier "keys" and the
+    # names of the excluded "members". An entry counts only once the host has had its new key.
+    lock_outs: dict[str, dict[str, list[str]]] = field(default_factory=dict)
     rpc: dict[str, str] = field(default_factory=dict)  # the variables that last reached the agent
     started: str | None = None  # a digest of the files with which it has started the agent
     before: Before | None = None  # until a change has been verified
@@ -33,6 +36,12 @@ class State:
     units: dict[str, str] = field(default_factory=dict)
     enabled_units: list[str] = field(default_factory=list)  # also those that have left serf_units
     unverified_units: list[str] = field(default_factory=list)  # started or restarted in a change
+
+    def of_lock_outs(self, part: str, key: str | None) -> list[str]:
+        """Returns the "keys" or the "members" of the completed lock-outs. key is the host's."""
+        had = {*self.keys, host.digest(key or "")}
+        return sorted({item for new_key, lock_out in self.lock_outs.items() if new_key in had
+                       for item in lock_out[part]})
 
 
 def parse(stored: dict[str, Any]) -> State:

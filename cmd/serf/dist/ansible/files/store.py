@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import change
+import host
 import survey
 from data import Inventory, Orders
 from host import Stop
@@ -9,5 +10,6 @@ from host import Stop
 
 def main(inventory: Inventory, orders: Orders) -> None:
     if not orders.next_key or survey.primary_key() != orders.next_key:
-        raise Stop("The agent has not stored the new key. Run sudo serf doctor on the host.")
+        raise Stop(f"The agent has not stored the new key in {host.KEYRING}, and would use the old "
+                   "key after a restart. Run sudo serf doctor on the host.")
     change.write_key(orders.next_key, has_old_key=False)

@@ -30,6 +30,8 @@ def main() -> Facts | Problem:
                   key=primary_key(), key_file=host.read(host.KEY).decode().strip(),
                   known_keys=stored.keys, unfinished=stored.before is not None,
                   has_new_key_file=has_new_key_file())
+    facts.revoked_keys = stored.of_lock_outs("keys", facts.key)
+    facts.locked_out = stored.of_lock_outs("members", facts.key)
     if agent.is_running():
         try:
             running = agent.Agent()

@@ -128,6 +128,8 @@ def main(inventory: Inventory, orders: Orders) -> None:
         return findings
 
     eventually(works)
+    if orders.prune:
+        prune_again(Agent(), orders.prune)
     # A changed check takes a service down only after three failures.
     for_checks = max(RELIST_SECONDS, 4 * check_interval_seconds()) if before.serving else 0
     time.sleep(max(for_checks, RELOAD_SECONDS if new_lists else 0))
@@ -137,6 +139,14 @@ def main(inventory: Inventory, orders: Orders) -> None:
                 sample.require_accepted(name, finding.file)
     with state.edit() as stored:
         stored.before, stored.unverified_units = None, []
+
+
+def prune_again(running: Agent, names: list[str]) -> None:
+    """A load balancer that missed a lock-out keeps the excluded servers until it sees a prune."""
+    members = {member["name"] for member in running.ask("members")["members"]}
+    for name in names:
+        if name not in members:  # Otherwise a new host has taken the name.
+            running.run("force-leave", "-prune", "--", name)
 
 
 def check_interval_seconds() -> float:
