@@ -1,162 +1,24 @@
 package agent
 
 import (
-	"bytes"
 	"context"
-	"fmt"
+	"errors"
 	"io"
-	"reflect"
+	"net"
+	"net/netip"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"serf/agent/internal/link"
-	"serf/eventbus"
+	"serf/agent/shared/runlink"
 	"serf/sim/testutil"
 	"serf/swim"
+	"serf/transport/memnet"
 )
-
-func rawKey(b byte) []byte { return bytes.Repeat([]byte{b}, 16) }
-
-// expectingCluster returns members with the key 'a'. All but the last expect the key 'b'.
-func (w *world) expectingCluster(n int) (trusted []*Agent, omitted *Agent) {
-	agents := w.cluster(n, func(c *Config) { c.Keyring = testKeyring(w.t, 'a') })
-	for _, a := range agents[:n-1] {
-		testutil.Require(w.t, ForClients{a}.ExpectKey(w.t.Context(), rawKey('b')))
-	}
-	return agents[:n-1], agents[n-1]
-}
 
 // follow makes a switch without the check before and the removals afterwards.
 func follow(a *Agent) { a.followSwitch(a.keys.Expected()) }
-
-func (w *world) wantOnlyKey(key byte, agents ...*Agent) {
-	w.t.Helper()
-	for _, a := range agents {
-		if got := a.Keyring().Keys(); !reflect.DeepEqual(got, [][]byte{rawKey(key)}) {
-			w.t.Errorf("%s has the keys %q, want only %c", a.Name(), got, key)
-		}
-	}
-}
-
-func TestSwitchRemovesOnlyTheOmittedMember(t *testing.T) {
-	for _, n := range []int{3, 200} {
-		withWorld(t, func(t *testing.T, w *world) {
-			trusted, omitted := w.expectingCluster(n)
-			w.lose(0.02)
-			start := time.Now()
-			r, err := ForClients{trusted[0]}.SwitchKey(t.Context(), []string{omitted.Name()}, false)
-			if err != nil || r.NumResp != n-1 || !reflect.DeepEqual(r.Failed, []string{omitted.Name()}) {
-				t.Fatalf("%d members: %v, %v", n, r.Messages, err)
-			}
-			t.Logf("%d members: %v", n, time.Since(start))
-			if got := len(trusted[0].View().Known()); got != n-1 {
-				t.Errorf("%d members are known when the switch returns, want %d", got, n-1)
-			}
-			w.pass(time.Minute)
-			w.wantOnlyKey('b', trusted...)
-			w.wantOnlyKey('a', omitted)
-			for _, a := range trusted {
-				failures := countLines(a.log, "EventMemberFailed") - countLines(a.log, fmt.Sprintf("EventMemberFailed: %s ", omitted.Name()))
-				if failures > 0 || len(a.Members()) != n-1 {
-					t.Errorf("%s reports %d failures of trusted members, and has %d members", a.Name(), failures, len(a.Members()))
-				}
-			}
-		})
-	}
-}
-
-func TestSwitchRequiresTheNamesOfAllOmittedMembers(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		trusted, omitted := w.expectingCluster(4)
-		reject := func(name, objection string, force bool, without ...string) {
-			t.Helper()
-			r, err := ForClients{trusted[0]}.SwitchKey(t.Context(), without, force)
-			if err == nil || !reflect.DeepEqual(r.Messages, map[string]string{name: objection}) {
-				t.Errorf("without %q: %+v, %v", without, r, err)
-			}
-			w.wantOnlyKey('a', trusted...)
-		}
-		reject(omitted.Name(), "does not expect the key", false)
-		reject(trusted[1].Name(), "has the new key", true, omitted.Name(), trusted[1].Name())
-		w.pass(time.Hour - time.Minute)
-		for _, a := range trusted[:2] {
-			testutil.Require(t, ForClients{a}.ExpectKey(t.Context(), rawKey('b')))
-		}
-		reject(trusted[2].Name(), "does not expect the key", false, omitted.Name())
-		w.pass(time.Minute)
-		r, err := ForClients{trusted[0]}.SwitchKey(t.Context(), nil, true)
-		if err != nil || len(r.Failed) != 2 {
-			t.Errorf("with force: %+v, %v", r, err)
-		}
-		w.wantOnlyKey('b', trusted[:2]...)
-	})
-}
-
-func TestKeyOperationsDoNotUndoLockOut(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		trusted, omitted := w.expectingCluster(3)
-		if _, err := trusted[0].InstallKey(t.Context(), key64('b')); err == nil {
-			t.Error("the expected key is installed")
-		}
-		follow(trusted[0])
-		w.pass(time.Minute)
-		if _, err := trusted[1].InstallKey(t.Context(), key64('a')); err == nil {
-			t.Error("the old key is installed")
-		}
-		w.wantOnlyKey('a', omitted)
-		w.wantOnlyKey('b', trusted...)
-	})
-}
-
-func TestExpectedKeyIsNotListed(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		_, omitted := w.expectingCluster(3)
-		r, err := omitted.ListKeys(t.Context())
-		if err != nil || !reflect.DeepEqual(r.Keys, map[string]int{key64('a'): 3}) {
-			t.Errorf("%+v, %v", r, err)
-		}
-	})
-}
-
-// n3 switches late, and has a query of the omitted member in its queue.
-func TestQueryUnderOldKeyIsNotPassedOn(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		trusted, omitted := w.expectingCluster(4)
-		w.partition(func(i int) bool { return i > 2 })
-		follow(trusted[0])
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		defer cancel()
-		_, _ = omitted.InstallKey(ctx, key64('x'))
-		if trusted[2].Keyring().Len() != 2 {
-			t.Fatal("n3 has not got the query")
-		}
-		follow(trusted[2])
-		w.partition(nil)
-		w.pass(time.Minute)
-		w.wantOnlyKey('b', trusted...)
-	})
-}
-
-func TestStreamOpenedBeforeSwitchIsNotServed(t *testing.T) {
-	for _, isSwitched := range []bool{false, true} {
-		withWorld(t, func(t *testing.T, w *world) {
-			trusted, _ := w.expectingCluster(3)
-			conn := w.dial(w.endpoint(9), 1)
-			w.pass(time.Second)
-			if isSwitched {
-				follow(trusted[0])
-			}
-			ping := swim.AppendPing(nil, &swim.Ping{Sequence: 1, Node: []byte(name(1))})
-			request, err := link.NewSealer(w.config(9).Envelope).SealStream(nil, testKeyring(t, 'a'), ping, true)
-			testutil.Require(t, err)
-			_, err = conn.Write(request)
-			testutil.Require(t, err)
-			if reply, _ := io.ReadAll(conn); (len(reply) == 0) != isSwitched {
-				t.Errorf("switched: %v, but the reply has %d bytes", isSwitched, len(reply))
-			}
-		})
-	}
-}
 
 func (w *world) rotate(a *Agent, from, to byte) {
 	w.t.Helper()
@@ -168,32 +30,253 @@ func (w *world) rotate(a *Agent, from, to byte) {
 	testutil.Require(w.t, err)
 }
 
-func TestRotationByOmittedMemberDoesNotPreventSwitch(t *testing.T) {
+func TestExpectRejectsKeysThatOtherHostsMayKnow(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
-		trusted, omitted := w.expectingCluster(3)
-		w.rotate(omitted, 'a', 'x')
-		follow(trusted[0])
-		w.pass(time.Second)
+		a := w.cluster(2, w.withOldKey)[0]
+		w.rotate(a, 'a', 'c')
+		for _, key := range []byte("de") {
+			_, err := a.InstallKey(t.Context(), key64(key))
+			testutil.Require(t, err)
+		}
+		_, err := a.RemoveKey(t.Context(), key64('e'))
+		testutil.Require(t, err)
+		for what, key := range map[string]string{
+			"former": key64('a'), "primary": key64('c'), "installed": key64('d'), "removed": key64('e'),
+			"short": "AQ==", "empty": "", "not base64": "!",
+		} {
+			if a.ExpectKey(t.Context(), key) == nil {
+				t.Errorf("the %s key is accepted", what)
+			}
+		}
+		_, err = a.SwitchKey(t.Context())
+		testutil.Want(t, "the error of a switch", err, errNotExpected)
+	})
+}
+
+func TestExpectRequiresEncryption(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		for i, change := range []func(*Config){
+			func(c *Config) { c.Keyring = nil },
+			func(c *Config) { c.Envelope.AcceptPlaintext = true },
+			func(c *Config) { c.Envelope.AcceptPlaintext, c.Envelope.SendPlaintext = true, true },
+		} {
+			if w.start(i+1, w.withOldKey, change).ExpectKey(t.Context(), key64('b')) == nil {
+				t.Errorf("case %d: the key is accepted", i)
+			}
+		}
+	})
+}
+
+func TestExpectedKeyIsNeitherListedNorSent(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		trusted, excluded := w.expectingCluster(3)
+		if _, err := trusted[0].InstallKey(t.Context(), key64('b')); err == nil {
+			t.Error("the expected key is installed")
+		}
+		if _, err := trusted[0].RemoveKey(t.Context(), key64('b')); err == nil {
+			t.Error("the expected key is sent in a removal")
+		}
+		both, err := NewKeyring([][]byte{rawKey('b')}, rawKey('a'))
+		testutil.Require(t, err)
+		if trusted[0].SetKeyring(t.Context(), both) == nil {
+			t.Error("the expected key is added to the keyring")
+		}
+		r, err := excluded.ListKeys(t.Context())
+		testutil.Require(t, err)
+		testutil.WantEqual(t, "keys", r.Keys, map[string]int{key64('a'): 3})
+	})
+}
+
+func TestExpectationEndsAfterAnHour(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		trusted, other := w.expectingCluster(3)
+		w.pass(time.Hour)
+		w.expect(other)
+		follow(other)
+		w.pass(time.Minute)
+		w.wantOnlyKey('a', trusted...)
+	})
+}
+
+func TestNewHostWithTheKeyDoesNotStartTheSwitch(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		trusted, _ := w.expectingCluster(3)
+		added := w.start(4, w.withNewKey)
+		if _, err := added.Join(t.Context(), []string{addr(1).String()}, false); err == nil {
+			t.Error("the new host has joined")
+		}
+		// "serf doctor" sends such a ping.
+		_, err := added.TestPath(t.Context(), PathTest{To: addr(1), Timeout: time.Second})
+		testutil.Want(t, "the error of the ping", errors.Is(err, ErrNoAck), true)
+		w.pass(time.Minute)
+		w.wantOnlyKey('a', trusted...)
+	})
+}
+
+func TestRerunOfARotationDoesNotUndoALockOut(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		trusted, _ := w.expectingCluster(3)
+		_, err := trusted[1].InstallKey(t.Context(), key64('r'))
+		testutil.Require(t, err)
+		w.lockOut(trusted[0], "n3")
+		// A second lock-out must not make the agent forget the keys of the first.
+		for _, a := range trusted {
+			testutil.Require(t, a.ExpectKey(t.Context(), key64('c')))
+		}
+		w.lockOut(trusted[0])
+		for _, key := range []byte("rab") {
+			if _, err := trusted[1].InstallKey(t.Context(), key64(key)); err == nil {
+				t.Errorf("the key %c is installed", key)
+			}
+		}
+		w.wantOnlyKey('c', trusted...)
+		w.rotate(trusted[1], 'c', 'd')
+	})
+}
+
+func TestRotationByExcludedHostDoesNotPreventTheSwitch(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		trusted, excluded := w.expectingCluster(3)
+		w.rotate(excluded, 'a', 'x')
+		w.lockOut(trusted[0], "n3")
 		w.wantOnlyKey('b', trusted...)
 	})
 }
 
-func TestExpectationEnds(t *testing.T) {
+// n3 switches late, and has a query of the excluded member in its queue.
+func TestQueryUnderOldKeyIsNotPassedOn(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
-		trusted, omitted := w.expectingCluster(3)
-		w.rotate(trusted[0], 'a', 'c')
-		w.pass(time.Hour)
-		testutil.Require(t, ForClients{omitted}.ExpectKey(t.Context(), rawKey('b')))
-		follow(omitted)
+		trusted, excluded := w.expectingCluster(4)
+		w.partition(func(i int) bool { return i > 2 })
+		follow(trusted[0])
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		_, _ = excluded.InstallKey(ctx, key64('x'))
+		if trusted[2].Keyring().Len() != 2 {
+			t.Fatal("n3 has not got the query")
+		}
+		follow(trusted[2])
+		w.partition(nil)
 		w.pass(time.Minute)
-		w.wantOnlyKey('c', trusted...)
-		if got := status(trusted[0], omitted.Name()); got != eventbus.StatusFailed {
-			t.Errorf("the member that has switched alone is %v", got)
-		}
-		for _, key := range [][]byte{rawKey('a'), rawKey('c'), {1}, nil} {
-			if err := (ForClients{trusted[0]}).ExpectKey(t.Context(), key); err == nil {
-				t.Errorf("the key %q is accepted", key)
+		w.wantOnlyKey('b', trusted...)
+	})
+}
+
+// withAndWithoutSwitch runs a test twice, to show that only the switch drops its message.
+func withAndWithoutSwitch(t *testing.T, arrives func(w *world, switches bool) bool) {
+	for _, switches := range []bool{false, true} {
+		withWorld(t, func(t *testing.T, w *world) {
+			if hasArrived := arrives(w, switches); hasArrived == switches {
+				t.Errorf("switched: %v, but the message has arrived: %v", switches, hasArrived)
 			}
-		}
+		})
+	}
+}
+
+func followIf(switches bool, a *Agent) {
+	if switches {
+		follow(a)
+	}
+}
+
+// lateRequests is a transport that opens its streams immediately, but delays their requests by a
+// second once it is slow.
+type lateRequests struct {
+	*memnet.Endpoint
+	isSlow atomic.Bool
+}
+
+func (s *lateRequests) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	conn, err := s.Endpoint.Dial(ctx, to)
+	if s.isSlow.Load() {
+		time.Sleep(time.Second)
+	}
+	return conn, err
+}
+
+// pairWithSlowPeer returns an agent that expects a key, and a peer whose requests are slow.
+func (w *world) pairWithSlowPeer() (trusted, excluded *Agent) {
+	streams := &lateRequests{Endpoint: w.endpoint(2)}
+	trusted = w.start(1, w.withOldKey)
+	excluded = w.start(2, w.withOldKey, func(c *Config) { c.Transport = streams })
+	w.join(excluded, addr(1).String())
+	w.pass(15 * time.Second)
+	w.expect(trusted)
+	streams.isSlow.Store(true)
+	return trusted, excluded
+}
+
+func TestSwitchDropsAValueOnAnOpenStream(t *testing.T) {
+	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
+		trusted, excluded := w.pairWithSlowPeer()
+		w.lose(1)
+		time.AfterFunc(500*time.Millisecond, func() { followIf(switches, trusted) })
+		// The result only says which members have confirmed the value.
+		_, _ = excluded.SetValues(w.t.Context(), map[string]string{"db": "bad"})
+		return trusted.values.Replica().Table.Entries["db"].Text == "bad"
+	})
+}
+
+func TestSwitchDropsARunOnAnOpenStream(t *testing.T) {
+	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
+		trusted, excluded := w.pairWithSlowPeer()
+		var hasRun atomic.Bool
+		trusted.ForRuns().Serve(func(context.Context, runlink.Request) []byte {
+			hasRun.Store(true)
+			return []byte("ok")
+		})
+		time.AfterFunc(500*time.Millisecond, func() { followIf(switches, trusted) })
+		_, _ = excluded.ForRuns().Exchange(w.t.Context(), addr(1), []byte("run")) // it cannot read a reply
+		return hasRun.Load()
+	})
+}
+
+func TestSwitchDropsAReplyOnAnOpenStream(t *testing.T) {
+	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
+		trusted, excluded := w.expectingCluster(2)
+		excluded.ForRuns().Serve(func(context.Context, runlink.Request) []byte {
+			followIf(switches, trusted[0])
+			return []byte("ok")
+		})
+		_, err := trusted[0].ForRuns().Exchange(w.t.Context(), addr(2), []byte("run"))
+		return err == nil
+	})
+}
+
+func TestSwitchDropsAPingOnAnOpenStream(t *testing.T) {
+	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
+		trusted, _ := w.expectingCluster(2)
+		conn := w.dial(w.endpoint(9), 1)
+		w.pass(time.Second)
+		followIf(switches, trusted[0])
+		ping := swim.AppendPing(nil, &swim.Ping{Sequence: 1, Node: []byte(name(1))})
+		request, err := link.NewSealer(w.config(9).Envelope).SealStream(nil, testKeyring(w.t, 'a'), ping, true)
+		testutil.Require(w.t, err)
+		_, err = conn.Write(request)
+		testutil.Require(w.t, err)
+		reply, _ := io.ReadAll(conn) // a closed stream may also be an error
+		return len(reply) > 0
+	})
+}
+
+// The event loop is busy with the switch while the packet reader decrypts an event with the old key.
+func TestSwitchDropsAPacketInTheInbox(t *testing.T) {
+	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
+		trusted, excluded := w.expectingCluster(2)
+		a := trusted[0]
+		w.pass(15 * time.Second)
+		_, err := a.do(w.t.Context(), command{run: func(l *loop, _ time.Time) error {
+			if err := excluded.UserEvent(w.t.Context(), "late", nil, false); err != nil {
+				return err
+			}
+			time.Sleep(300 * time.Millisecond)
+			if !switches {
+				return nil
+			}
+			return l.replaceAllKeys(l.monotonic(time.Now()), a.keys.Expected())
+		}})
+		testutil.Require(w.t, err)
+		w.pass(time.Second)
+		return len(a.RecentEvents()) > 0
 	})
 }

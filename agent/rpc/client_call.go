@@ -43,16 +43,17 @@ func (c *Client) RemoveKey(ctx context.Context, key string) (KeyResult, error) {
 	return c.keys(ctx, "remove-key", encode(keyRequest{key}))
 }
 
-// ExpectKey gives the agent the key for the next [Client.SwitchKey] on any member. No other member
-// gets the key.
+// ExpectKey gives the agent a key, in base64, for a [Client.SwitchKey] on any member within an hour.
+// No other member gets the key. HashiCorp Serf rejects the call as an unsupported command and closes
+// the connection.
 func (c *Client) ExpectKey(ctx context.Context, key string) error {
 	_, err := c.keys(ctx, "expect-key", encode(keyRequest{key}))
 	return err
 }
 
-// SwitchKey makes the expected key the only key of all members that expect it, and removes the other
-// members. It changes nothing unless without names those, or ctx is from [agent.ForceKeys]. Failed and
-// Left of the result are the removed members.
+// SwitchKey locks out the members named in without. It makes the expected key the only key of all
+// members that expect it, and removes the other members. For its refusals and its result, see
+// [serf/agent.Agent.SwitchKey].
 func (c *Client) SwitchKey(ctx context.Context, without ...string) (KeyResult, error) {
 	return c.keys(ctx, "switch-key", encode(switchRequest{without}))
 }

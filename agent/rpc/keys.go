@@ -25,22 +25,19 @@ func changeKey(change func(Backend, context.Context, string, KeyOptions) (*agent
 	}}
 }
 
-// LockOut replaces the key without sending it to members: see [agent.ForClients.ExpectKey].
+// LockOut replaces the key without sending it to members: see [agent.Agent.SwitchKey].
 //
 // These are commands of their own. An agent that ignored an option of install-key would send the key
 // to all members.
 type LockOut interface {
-	ExpectKey(ctx context.Context, key []byte) error
+	ExpectKey(ctx context.Context, key string) error
 	SwitchKey(ctx context.Context, without []string, force bool) (*agent.KeyResult, error)
 }
 
 func hasLockOut(cfg *ServerConfig) bool { return cfg.LockOut != nil }
 
 func (c *conn) runExpectKey(seq uint64, q keyRequest) error {
-	key, err := base64.StdEncoding.DecodeString(q.Key)
-	if err == nil {
-		err = c.server.cfg.LockOut.ExpectKey(c.ctx, key)
-	}
+	err := c.server.cfg.LockOut.ExpectKey(c.ctx, q.Key)
 	return c.replyKeys(seq, nil, err, false)
 }
 

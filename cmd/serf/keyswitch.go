@@ -9,11 +9,16 @@ import (
 	"serf/cmd/internal/keyhint"
 )
 
+// cannotLockOut replaces the error of an agent without the commands of a lock-out.
+const cannotLockOut = "this agent is HashiCorp Serf or an older version of serf, and cannot take part " +
+	"in a lock-out; upgrade it, or run -switch on another host with -without=NAME for this one, " +
+	"and then restart this agent with only the new key"
+
 // expect gives the key to this agent only. It prints one line, because it runs in a loop.
 func (k *keyRun) expect(key string) error {
 	if err := k.client.ExpectKey(k.ctx, key); err != nil {
 		k.program.hint(keyhint.For(key))
-		return k.failed(keyExpect, rpc.KeyResult{}, err)
+		return k.lockOutFailed(keyExpect, rpc.KeyResult{}, err)
 	}
 	if k.json {
 		return writeJSON(k.program.stdout, map[string]any{"action": keyExpect.flag})
@@ -34,32 +39,35 @@ func (k *keyRun) switchWithout(names []string) error {
 		k.announce("Also locked out, because they had left: " + strings.Join(withNames(nil, r.Left...), ", "))
 	}
 	if err != nil {
-		k.program.hint(switchHint(err.Error()))
-		return k.failed(keySwitch, r, err)
+		return k.lockOutFailed(keySwitch, r, err)
 	}
 	if k.json {
-		fields := k.fields(keySwitch.flag, r)
-		fields["removed"] = append([]string{}, withNames(r.Failed, r.Left...)...)
-		return writeJSON(k.program.stdout, fields)
+		return writeJSON(k.program.stdout, k.lockOutFields(keySwitch, r))
 	}
 	k.warn()
-	k.program.hint("to bring a trusted host back, reset it; see the manual: security.md#if-a-host-is-compromised")
 	k.announce(fmt.Sprintf("Only the new key is accepted, by %s; now put it in their key files and in your images",
 		display.Count(r.NumResp, "member")))
+	k.announce("Any host with the old key could change values; review them with serf values -history")
 	return nil
 }
 
-// switchHint returns the remedy for the error of a switch.
-func switchHint(text string) string {
-	switch {
-	case strings.Contains(text, "locked out too"):
-		return "run serf keys -expect on these hosts, or add -without=NAME for each; then run this command again"
-	case strings.Contains(text, "no other member"):
-		return "run serf keys -expect on the other hosts; add -force only if this is the one host that you trust"
-	case strings.Contains(text, "expects no key"):
-		return "serf keys -list shows whether the members already use the new key; otherwise run serf keys -expect"
-	case strings.Contains(text, "not complete"):
-		return "reset each of these hosts that does not rejoin; if one has the new key but must not, start again with another key"
+// lockOutFailed prints the members that err is about, and returns the exit. The errors of the agent
+// contain the next step.
+func (k *keyRun) lockOutFailed(a keyAction, r rpc.KeyResult, err error) error {
+	if isUnsupportedCommand(err) {
+		return failure("%s: %s", a.failed, cannotLockOut)
 	}
-	return ""
+	if rows := keyErrors(r); len(rows) > 0 && !k.json {
+		fmt.Fprintln(k.program.stdout, columns(rows))
+	}
+	e := failure("%s: %v", a.failed, err).(exit)
+	e.fields = k.lockOutFields(a, r)
+	return e
+}
+
+// lockOutFields returns the JSON fields of a result.
+func (k *keyRun) lockOutFields(a keyAction, r rpc.KeyResult) map[string]any {
+	fields := k.fields(a.flag, r)
+	fields["removed"] = withNames(withNames([]string{}, r.Failed...), r.Left...)
+	return fields
 }

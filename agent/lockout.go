@@ -1,0 +1,393 @@
+package agent
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"serf/agent/internal/keyop"
+	"serf/agent/internal/keystore"
+	"serf/eventbus"
+	"serf/membership"
+)
+
+// This file has the command of a lock-out, which runs on one agent: check, switch, confirm and
+// prune. keyswitch.go has what each agent does.
+
+const (
+	// lockOutAttempts is how often members are asked before and after a switch. With 200 members
+	// and 2% packet loss, two attempts would fail in one of twelve switches.
+	lockOutAttempts = 4
+	// namedTimeout is the timeout of a query for named members, which needs no time to be gossiped.
+	namedTimeout = 2 * time.Second
+	// confirmDelay lets members switch and write their keyring files before each attempt.
+	confirmDelay = 500 * time.Millisecond
+	// removalInterval is the time between the steps that remove the excluded members.
+	removalInterval = 500 * time.Millisecond
+	// removalTimeout is longer than the detection of a failure in a large cluster.
+	removalTimeout = 2 * time.Minute
+	// expulsionsMax is how often a member is expelled. The gossip of a change of its tags can bring
+	// it back once, but only a member with the new key returns each time.
+	expulsionsMax = 4
+)
+
+// The errors say what to do, because they reach operators through ssh and scripts.
+var (
+	errNamedHasKey = errors.New("no key was changed, because these members would not be locked out; " +
+		"generate another key, and run serf keys -expect only on the trusted hosts")
+	errOnlyMember = errors.New("no key was changed, because no other member expects the key; " +
+		"run serf keys -expect on the other trusted hosts, or add -force if there are none; " +
+		"if this host has missed a lock-out, reset it instead")
+	errOthersOmitted = errors.New("no key was changed, because these members would be locked out too; " +
+		"run serf keys -expect on their hosts, or add -without=NAME for each; then run this command again")
+	errIncomplete = errors.New("the key was switched, but the lock-out is not complete; " +
+		"reset each of these hosts that is trusted and does not rejoin; " +
+		"if another host has or can list the new key, start again with another key")
+)
+
+// What a result says about a member.
+const (
+	textHasKey       = "has the new key"
+	textNotExpecting = "does not expect the key"
+	textFailed       = "has failed"
+	textSilent       = "no response"
+	textOtherKeys    = "also accepts other keys, whose holders can list the new one"
+	textNotConfirmed = "expected the key, but has not confirmed the switch"
+	textNotRemoved   = "is still a member"
+)
+
+// SwitchKey locks out the members named in without. It makes the key of [Agent.ExpectKey] the only
+// key of all members that expect it, and prunes the other members. Unlike a rotation, it does not
+// send the key to any member. Call it on one member.
+//
+// SwitchKey changes nothing if a named member has the key, if no other member expects it, or if a
+// member that does not expect it is neither named nor has left. [ForceKeys] overrides all but the
+// first reason. The Messages of the result name the members that the error is about. Once the agent
+// has switched, SwitchKey finishes even if ctx ends.
+//
+// Failed of the result has the removed members, except those that had left and were not named,
+// which are in Left. The members in NotStored would have their old keys after a restart.
+func (a *Agent) SwitchKey(ctx context.Context, without ...string) (*KeyResult, error) {
+	return ForClients{a}.SwitchKey(ctx, without, keyop.Of(ctx).Force)
+}
+
+// SwitchKey is [Agent.SwitchKey] with the options of a client's request.
+func (c ForClients) SwitchKey(ctx context.Context, without []string, force bool) (*KeyResult, error) {
+	o := lockOut{agent: c.Agent, key: c.Agent.keys.Expected(), named: make(map[string]bool)}
+	if o.key == nil {
+		return nil, errNotExpected
+	}
+	for _, name := range without {
+		o.named[name] = true
+	}
+	if objections, err := o.check(ctx, force); err != nil {
+		return &KeyResult{Messages: objections}, err
+	}
+	if err := o.agent.switchTo(o.key, "at a client's request"); err != nil {
+		return nil, err
+	}
+	return o.finish()
+}
+
+// ExpectKey is [Agent.ExpectKey].
+func (c ForClients) ExpectKey(ctx context.Context, key string) error {
+	return c.Agent.ExpectKey(ctx, key)
+}
+
+// lockOut is one call of SwitchKey.
+type lockOut struct {
+	agent *Agent
+	key   *Keyring        // the expected one
+	named map[string]bool // the members that the operator excludes
+	ready keystore.Rings  // the members that have shown that they have the key; set by check
+}
+
+// check returns an error unless the switch would lock out exactly the named members. The host that
+// is being locked out can provoke each objection but the first, so force overrides those.
+func (o *lockOut) check(ctx context.Context, force bool) (objections map[string]string, _ error) {
+	rings, err := o.askForProofs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o.ready = make(keystore.Rings)
+	objections = make(map[string]string)
+	for name, ring := range rings {
+		if !o.showsKey(name, ring) {
+			continue
+		}
+		o.ready[name] = ring
+		if o.named[name] {
+			objections[name] = textHasKey
+		}
+	}
+	switch {
+	case len(objections) > 0:
+		return objections, errNamedHasKey
+	case force:
+		return nil, nil
+	}
+	objections = o.omitted(rings)
+	switch {
+	case len(o.ready) < 2:
+		// Suppose that this host was down during a lock-out, and has since rejoined the excluded
+		// host. With the new key, it would bring that host's values and events into the cluster.
+		return objections, errOnlyMember
+	case len(objections) > 0:
+		return objections, errOthersOmitted
+	}
+	return nil, nil
+}
+
+// askForProofs returns the key lists of the members that respond. It also waits for the named
+// members, because one that has the key by mistake would follow the switch.
+func (o *lockOut) askForProofs(ctx context.Context) (keystore.Rings, error) {
+	rings := make(keystore.Rings)
+	for attempt := range lockOutAttempts {
+		open := o.present(func(name string) bool { return !hasResponded(rings, name) })
+		if len(open) == 0 {
+			break
+		}
+		if err := o.ask(ctx, open, attempt > 0, rings); err != nil {
+			return nil, err
+		}
+	}
+	return rings, nil
+}
+
+// showsKey reports whether the response of the named member proves that it has the new key. It
+// already uses that key if a second operator's command has overtaken this one.
+func (o *lockOut) showsKey(name string, ring eventbus.KeyResponse) bool {
+	key := o.key.Primary()
+	return ring.Proof == keystore.Proof(key, name) || ring.PrimaryKey == base64.StdEncoding.EncodeToString(key)
+}
+
+// omitted returns the members that would be locked out although they are not named, each with the
+// reason. rings has all responses.
+func (o *lockOut) omitted(rings keystore.Rings) map[string]string {
+	reasons := make(map[string]string)
+	for name, status := range o.known() {
+		switch {
+		case hasResponded(o.ready, name) || o.named[name]:
+			// The switch does with this member what the operator wants.
+		case hasResponded(rings, name):
+			reasons[name] = textNotExpecting
+		case status == eventbus.StatusLeft:
+			// As in a rotation, the hosts that autoscaling has removed must not stop the command.
+		case status == eventbus.StatusFailed:
+			reasons[name] = textFailed
+		default:
+			reasons[name] = textSilent
+		}
+	}
+	return reasons
+}
+
+// known returns the status of each member that this agent or a ready member knows. Private members
+// are in no view, but the lists of keys name them, also that of this agent.
+func (o *lockOut) known() map[string]eventbus.Status {
+	status := make(map[string]eventbus.Status)
+	note := func(as eventbus.Status, names ...string) {
+		for _, name := range names {
+			status[name] = as
+		}
+	}
+	// Later sources take precedence. A member that is failed in one list and left in another was
+	// removed with a forced leave.
+	note(eventbus.StatusFailed, o.agent.RatedView().Missing...)
+	for _, ring := range o.ready {
+		note(eventbus.StatusFailed, ring.Failed...)
+	}
+	for _, ring := range o.ready {
+		note(eventbus.StatusLeft, ring.Left...)
+	}
+	for _, m := range o.agent.View().Known() {
+		note(m.Status, m.Name)
+	}
+	return status
+}
+
+// finish has the members confirm the switch, and removes all others. It takes no context, because a
+// client that disconnects must not leave the work half done.
+func (o *lockOut) finish() (*KeyResult, error) {
+	known := o.known()
+	named := slices.Sorted(maps.Keys(o.named))
+	if err := o.expel(named); err != nil { // load balancers need not wait for the confirmations
+		return nil, err
+	}
+	rings, err := o.confirm()
+	if err != nil {
+		return nil, err
+	}
+	for name, status := range o.known() {
+		if _, wasKnown := known[name]; !wasKnown {
+			known[name] = status // it has joined with the old key after the check
+		}
+	}
+	result := o.judge(rings)
+	var others []string
+	for _, name := range slices.Sorted(maps.Keys(known)) {
+		hasKey := name == o.agent.name || hasResponded(rings, name) || hasResponded(o.ready, name)
+		if !hasKey && !o.named[name] {
+			others = append(others, name)
+		}
+	}
+	if err := o.expel(others); err != nil {
+		return nil, err
+	}
+	excluded := slices.Concat(named, others)
+	remaining, err := o.awaitRemoval(excluded)
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(excluded)
+	for _, name := range excluded {
+		switch {
+		case result.Messages[name] != "":
+			// It is named, but has the key.
+		case slices.Contains(remaining, name):
+			result.Messages[name] = textNotRemoved
+		case known[name] == eventbus.StatusLeft && !o.named[name]:
+			result.Left = append(result.Left, name)
+		default:
+			result.Failed = append(result.Failed, name)
+		}
+	}
+	result.NumErr = len(result.Messages)
+	if result.NumErr > 0 {
+		return result, errIncomplete
+	}
+	return result, nil
+}
+
+// confirm returns the key lists of the members that respond under the new key. It also waits for
+// those that are not ready, because the excluded host may have responded in their names.
+func (o *lockOut) confirm() (keystore.Rings, error) {
+	rings := make(keystore.Rings)
+	isOpen := func(name string) bool {
+		ring, responded := rings[name]
+		return !o.named[name] && (!responded || ring.NotStored) // it may still be writing its file
+	}
+	for attempt := range lockOutAttempts {
+		open := o.present(isOpen)
+		if len(open) == 0 {
+			break
+		}
+		for _, m := range open {
+			o.agent.announceTo(m.Addr)
+		}
+		time.Sleep(confirmDelay)
+		if err := o.ask(o.agent.ctx, open, attempt > 0, rings); err != nil {
+			return nil, err
+		}
+	}
+	return rings, nil
+}
+
+// judge returns a result with the members that keep the lock-out from being complete. rings has the
+// responses under the new key.
+func (o *lockOut) judge(rings keystore.Rings) *KeyResult {
+	result := &KeyResult{Messages: make(map[string]string), NumNodes: len(rings), NumResp: len(rings)}
+	for _, name := range slices.Sorted(maps.Keys(rings)) {
+		switch ring := rings[name]; {
+		case o.named[name]:
+			result.Messages[name] = textHasKey
+		case len(ring.Keys) != 1:
+			result.Messages[name] = textOtherKeys
+		case ring.NotStored:
+			result.NotStored = append(result.NotStored, name)
+		}
+	}
+	for name := range o.ready {
+		// Such a member is not pruned. It is trusted, and may have lost only its responses.
+		if !hasResponded(rings, name) {
+			result.Messages[name] = textNotConfirmed
+		}
+	}
+	return result
+}
+
+// expel begins the removal of the named members from all lists.
+func (o *lockOut) expel(names []string) error {
+	a := o.agent
+	_, err := a.do(a.ctx, command{run: func(l *loop, now time.Time) error {
+		for _, name := range names {
+			l.cluster.Expel(now, name)
+			l.drain()
+		}
+		return nil
+	}})
+	for _, name := range names {
+		a.rater.NoteGone(name)
+	}
+	return err
+}
+
+// awaitRemoval waits until this agent no longer lists the expelled members, and returns those that
+// it still lists in the end. Until its removal, a load balancer may keep a server as a reserve.
+func (o *lockOut) awaitRemoval(names []string) (remaining []string, _ error) {
+	deadline := time.Now().Add(removalTimeout)
+	expulsions := make(map[string]int)
+	for {
+		view := o.agent.View()
+		var due []string
+		isWaiting := false
+		remaining = nil
+		for _, name := range names {
+			m := membership.FindMember(view, name)
+			if m == nil {
+				continue
+			}
+			remaining = append(remaining, name)
+			switch {
+			case m.Status == eventbus.StatusLeaving:
+				isWaiting = true // for the failure detector, which pings it once more
+			case expulsions[name] < expulsionsMax:
+				// If it has left, this prune removes it without the delay for a refutation.
+				expulsions[name]++
+				due = append(due, name)
+				isWaiting = true
+			}
+		}
+		if !isWaiting || time.Now().After(deadline) {
+			return remaining, nil
+		}
+		if err := o.expel(due); err != nil {
+			return nil, err
+		}
+		time.Sleep(removalInterval)
+	}
+}
+
+// present returns the alive and leaving members that are selected.
+func (o *lockOut) present(isSelected func(name string) bool) []*Member {
+	return slices.DeleteFunc(o.agent.Members(), func(m *Member) bool {
+		return !membership.IsPresent(m) || !isSelected(m.Name)
+	})
+}
+
+// ask adds the key lists of members to rings, until all in open have responded. A retry goes
+// directly to these members if they are few, because a query for all takes long in a large cluster.
+func (o *lockOut) ask(ctx context.Context, open []*Member, isRetry bool, rings keystore.Rings) error {
+	awaited := make(map[string]bool)
+	for _, m := range open {
+		awaited[m.Name] = true
+	}
+	p := listQuery(eventbus.KeyRequest{Key: []byte{}})
+	if names := slices.Sorted(maps.Keys(awaited)); isRetry && namesThatFit(names) == len(names) {
+		p.Nodes = names
+		p.Timeout = namedTimeout
+	}
+	return readKeyLists(ctx, o.agent, p, func(from string, ring eventbus.KeyResponse) (wantsMore bool) {
+		rings[from] = ring
+		delete(awaited, from)
+		return len(awaited) > 0
+	})
+}
+
+func hasResponded(rings keystore.Rings, name string) bool {
+	_, responded := rings[name]
+	return responded
+}

@@ -1,0 +1,45 @@
+//go:build long
+
+package agent
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+func TestThousandMembersSwitchWithinFiveSeconds(t *testing.T) {
+	testutil.Long(t)
+	const n = 1000
+	withWorld(t, func(t *testing.T, w *world) {
+		var agents []*Agent
+		for i := range n {
+			endpoint, err := w.net.Listen(netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 1, byte(i / 250), byte(1 + i%250)}), 7946))
+			testutil.Require(t, err)
+			agents = append(agents, w.start(i, w.withOldKey, func(c *Config) { c.Transport = endpoint }))
+		}
+		// In the second round, each member gets the whole list from the first.
+		for range 2 {
+			for _, a := range agents[1:] {
+				w.join(a, agents[0].LocalAddr().String())
+			}
+		}
+		trusted := agents[:n-1]
+		w.expect(trusted...)
+		w.lose(0.02)
+		start := time.Now()
+		r := w.lockOut(trusted[0], agents[n-1].Name())
+		testutil.Want(t, "confirmations", r.NumResp, n-1)
+		w.wantOnlyKey('b', trusted...)
+		var spread time.Duration
+		for _, a := range trusted {
+			spread = max(spread, a.keySwitchedAt.Load().Sub(*trusted[0].keySwitchedAt.Load()))
+		}
+		t.Logf("all members switched within %v of the first; the command took %v", spread, time.Since(start))
+		if spread > 5*time.Second {
+			t.Error("want at most 5 s")
+		}
+	})
+}

@@ -1,0 +1,45 @@
+package membership
+
+import (
+	"time"
+
+	"serf/membership/internal/roster"
+	"serf/membership/internal/spread"
+	"serf/membership/internal/wire"
+	"serf/swim"
+)
+
+// This file has the inputs with which a driver locks hosts out. The driver holds the new key.
+
+// SetKeyProof sets eventbus.KeyResponse.Proof of the local member until end. It has no effects.
+func (c *Cluster) SetKeyProof(proof string, end time.Time) { c.queries.SetKeyProof(proof, end) }
+
+// DropQueries drops the queries that wait to be gossiped. It has no effects.
+//
+// Suppose that a host that is being locked out has asked all members to install a key of its own. If
+// this member passed that query on under the new key, members that have switched would obey it.
+func (c *Cluster) DropQueries() { c.gossip.Clear(spread.Queries) }
+
+// Expel prunes a member that lacks the cluster's key, and reports it as dead. Unlike ForceLeave, it
+// does not count as a command in progress, so any number of members can be expelled together.
+//
+// A prune alone would wait for the failure detector, which takes longer the more members fall silent.
+// The report is checked like that of a peer, so a member that has the key after all refutes both.
+func (c *Cluster) Expel(now time.Time, node string) {
+	m := wire.LeaveIntent{LTime: roster.Later(c.table.Time()), Node: node, Prune: true}
+	intent := wire.AppendLeave(nil, m)
+	if c.env.Stopped() || c.gossip.Check(intent) != nil {
+		return // no member has a name that is too long to be gossiped
+	}
+	// This only fails if too many intents are stored.
+	c.table.OnLeaveIntent(c.env.At(now), m.LTime, m.Node, m.Prune)
+	c.repair.NoteIntent(m.LTime)
+	c.deliverChanges(now)
+	c.gossip.Push(now, spread.Intents, intent)
+	if member, isKnown := c.node.Lookup(node); isKnown {
+		dead := swim.DeadMessage{Incarnation: member.Incarnation, Node: []byte(node), From: []byte(c.env.Name())}
+		_ = c.node.HandlePacket(now, c.env.Addr(), swim.AppendDead(nil, &dead)) // it is well-formed
+		c.drainSwim(now)
+	}
+	c.endInput(now)
+}
