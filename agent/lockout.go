@@ -185,8 +185,8 @@ func (o *lockOut) omitted(rings keystore.Rings) map[string]string {
 	return reasons
 }
 
-// known returns the status of each member that this agent or a ready member knows. Private members
-// are in no view, but the lists of keys name them, also that of this agent.
+// known returns the status of each member that this agent or a ready member knows, including those
+// that are only remembered or only in a snapshot.
 func (o *lockOut) known() map[string]eventbus.Status {
 	status := make(map[string]eventbus.Status)
 	note := func(as eventbus.Status, names ...string) {
@@ -197,13 +197,17 @@ func (o *lockOut) known() map[string]eventbus.Status {
 	// Later sources take precedence. A member that is failed in one list and left in another was
 	// removed with a forced leave.
 	note(eventbus.StatusFailed, o.agent.RatedView().Missing...)
+	view := o.agent.View()
+	for _, m := range view.Private {
+		note(m.Status, m.Name)
+	}
 	for _, ring := range o.ready {
 		note(eventbus.StatusFailed, ring.Failed...)
 	}
 	for _, ring := range o.ready {
 		note(eventbus.StatusLeft, ring.Left...)
 	}
-	for _, m := range o.agent.View().Known() {
+	for _, m := range view.Known() {
 		note(m.Status, m.Name)
 	}
 	return status

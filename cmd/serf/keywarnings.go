@@ -61,7 +61,7 @@ func withNames(list []string, names ...string) []string {
 // readMemberList adds the members that the agent lists as failed or left. The results of HashiCorp
 // Serf do not name them. It returns the stats of the agent.
 func (k *keyRun) readMemberList() (map[string]map[string]string, error) {
-	members, err := k.client.Known(k.ctx, rpc.Selection{Status: "(failed|left)"})
+	members, err := k.client.Known(k.ctx, rpc.Selection{Status: "(failed|left)", Private: true})
 	if err != nil {
 		return nil, err
 	}
