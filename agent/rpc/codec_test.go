@@ -122,6 +122,7 @@ func messages() map[string]sample {
 		"monitor":        requestSample(monitorRequest{"ERR"}, "\x81\xa8LogLevel\xa3ERR"),
 		"respond":        requestSample(respondRequest{200, p}, "\x82\xa2ID\xcc\xc8\xa7Payload\xc4\x01p"),
 		"key":            requestSample(keyRequest{"k"}, "\x81\xa3Key\xa1k"),
+		"switch-key":     requestSample(switchRequest{[]string{"n"}}, "\x81\xa7Without\x91\xa1n"),
 		"coordinate":     requestSample(coordinateRequest{Node: "n"}, "\x81\xa4Node\xa1n"),
 		"all RTTs":       requestSample(coordinateRequest{"n", true}, "\x82\xa7AllRTTs\xc3\xa4Node\xa1n"),
 		"doctor":         requestSample(doctor.Options{Peers: 3, Quick: true}, "\x82\xa5Peers\x03\xa5Quick\xc3"),

@@ -22,7 +22,7 @@ func TestManualHasEachCommandFieldAndError(t *testing.T) {
 	for _, message := range []any{
 		replyHeader{}, handshakeRequest{}, authRequest{}, filterRequest{}, membersReply{}, Member{}, joinRequest{}, joinReply{},
 		forceLeaveRequest{}, eventRequest{}, tagsRequest{}, Event{}, stopRequest{}, monitorRequest{}, logRecord{}, queryRequest{},
-		answerRecord{}, respondRequest{}, keyRequest{}, KeyResult{}, coordinateReply{}, failureRecord{}, RecentEvent{},
+		answerRecord{}, respondRequest{}, keyRequest{}, switchRequest{}, KeyResult{}, coordinateReply{}, failureRecord{}, RecentEvent{},
 		relayRequest{}, relayReply{}, coordinateRequest{}, rttsReply{}, removedReply{}, absenceRecord{},
 	} {
 		for field := range reflect.TypeOf(message).Fields() {

@@ -67,6 +67,8 @@ func rpcCalls() []call {
 		{"RPC install-key", shared | asksAll, func(c *client) error { return errorOf(c.rpc.InstallKey(ctx, otherKey)) }},
 		{"RPC use-key", shared | asksAll, func(c *client) error { return errorOf(c.rpc.UseKey(ctx, primaryKey)) }},
 		{"RPC remove-key", shared | asksAll, func(c *client) error { return errorOf(c.rpc.RemoveKey(ctx, otherKey)) }},
+		{"RPC expect-key", 0, func(c *client) error { return c.rpc.ExpectKey(ctx, expectedKey) }},
+		{"RPC switch-key until its refusal, with expect-key", 0, (*client).checkSwitch},
 		{"RPC event", shared, func(c *client) error { return c.rpc.UserEvent(ctx, "deploy", []byte("v1"), false) }},
 		{"RPC leave", shared | stopsAgent, func(c *client) error { return c.rpc.Leave(ctx) }},
 	}
@@ -77,6 +79,22 @@ func (c *client) checkMembers(list []rpc.Member, err error) error {
 		return fmt.Errorf("got %d members, want %d", len(list), c.members)
 	}
 	return err
+}
+
+// expectedKey is the key of a lock-out that never takes place.
+const expectedKey = "bG9jay1vdXQgZXhhbXBsZQ=="
+
+// checkSwitch asks all members whether they expect a key. The mocks do not, so the agent keeps its
+// own. After a switch, no other call could reach them.
+func (c *client) checkSwitch() error {
+	if err := c.rpc.ExpectKey(c.t.Context(), expectedKey); err != nil {
+		return err
+	}
+	r, err := c.rpc.SwitchKey(c.t.Context())
+	if err == nil || len(r.Messages) == 0 {
+		return fmt.Errorf("want a refusal that names the mocks, got %v", err)
+	}
+	return nil
 }
 
 func (c *client) authenticate() error {
