@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 const (
@@ -17,7 +19,8 @@ const (
 	// web3Requests counts the requests of visitors on web3. Checks have another path.
 	web3Requests = "grep -c 'GET /?' /var/log/nginx/access.log || true"
 
-	lockOutHeading = "## If a host is compromised"
+	lockOutHeading = "## Lock a host out"
+	restartHeading = "### If members cannot expect a key"
 )
 
 // balanceByHand lets nginx on lb1 balance three web servers. Only web3 responds with v2.
@@ -97,40 +100,42 @@ func recoverFromBreakIn(s *site) {
 	isLockedOut(key, s.rotateAsPrinted("lb1"))
 }
 
-// lockOutAsPrinted takes the steps of "If a host is compromised", and returns the new key.
+// lockOutAsPrinted takes the steps of "Lock a host out", and returns the new key.
 func (s *site) lockOutAsPrinted() (key string) {
-	createKey, start, listMembers, listKeys := s.lockOutCommands()
+	// The login on web2 gets the new token, and sudo passes it on.
+	s.on("web2", `echo new-token >/etc/serf/token; systemctl reload serf
+		echo SERF_RPC_AUTH=new-token >/etc/serf/token.env
+		printf 'Defaults env_file=/etc/serf/token.env\nadmin ALL=NOPASSWD: ALL\n' >/etc/sudoers.d/admin`)
+	s.keepsAgents(trusted, func() {
+		s.local(`PATH=$REPO/bin:$PATH` + "\n" + s.block("keys.md", lockOutHeading))
+		command, output, _ := strings.Cut(s.block("keys.md", "switch the cluster to the new key:"), "\n")
+		got := s.local(strings.TrimPrefix(strings.TrimSpace(command), "$ "))
+		testutil.WantEqual(s.t, "the output of the switch", directives(got), directives(output))
+		s.local(s.block("keys.md", "Replace the key file on the trusted hosts"))
+	})
+	key = strings.TrimSpace(s.local("cat new.key"))
+	s.wants(s.on("lb1", "sudo serf keys -list"), key+"  [3/3]")
 
-	s.on("web2", "echo new-token >/etc/serf/token")
-
-	key = strings.TrimSpace(s.on("lb1", createKey+"; cat new.key"))
-	s.put(trusted, "new.key", key)
-	s.on(trusted, s.block("security.md", lockOutHeading))
-
-	s.on(trusted, start)
-	s.awaitAlive("lb1", trusted)
-	s.lacks(s.on("lb1", listMembers), "web3")
-	keys := s.on("lb1", listKeys)
-	s.wants(keys, key+"  [3/3]")
-	s.lacks(keys, strings.TrimSpace(s.on("web3", "cat /etc/serf/gossip.key")))
-
-	// The page warns that web3 gets requests until the last step.
-	s.await("lb1", "curl -s 'http://lb1/?[1-9]' | grep v2")
-	s.wants(s.lockOutSection(), "troubleshooting.md#a-listed-server-is-no-longer-a-member")
-	s.forgetServersAsPrinted()
+	// A list keeps its last server unless the service is optional.
+	s.on("lb1 web1", `sed -i 's/service "api"/& "optional"/' /etc/serf/render/*.tmpl`)
+	s.on("web1", "sed -i s/-check=api=tcp// /etc/serf/render/all.conf")
+	s.on("lb1 web1", "systemctl restart 'serf-render@*'")
 	s.awaitListed("10.0.0.3 10.0.0.4")
+	s.await("lb1", `test "$(cat `+caches+`)" = 10.0.0.3:80`)
+	s.await("web1", "! grep 10.0.0.5 "+apiList+" "+allList)
 	s.await("lb1", `test "$(curl -s 'http://lb1/?[1-20]' | sort -u)" = v1 && ! pgrep -f '^nginx: worker process is shutting'`)
 	return key
 }
 
-func (s *site) lockOutSection() string {
-	_, section, _ := strings.Cut(read(s.t, "docs/security.md"), lockOutHeading)
+// restartSection returns the procedure that restarts all agents with a new key.
+func (s *site) restartSection() string {
+	_, section, _ := strings.Cut(read(s.t, "docs/keys.md"), restartHeading)
 	return section
 }
 
-// lockOutCommands returns the commands that stand within the sentences of the lock-out.
-func (s *site) lockOutCommands() (createKey, start, listMembers, listKeys string) {
-	commands := regexp.MustCompile("`(serf keygen|sudo )[^`]*`").FindAllString(s.lockOutSection(), -1)
+// restartCommands returns the commands that stand within the sentences of that procedure.
+func (s *site) restartCommands() (createKey, start, listMembers, listKeys string) {
+	commands := regexp.MustCompile("`(serf keygen|sudo )[^`]*`").FindAllString(s.restartSection(), -1)
 	if len(commands) != 4 {
 		s.t.Fatalf("want the commands that create the key, start the agents, and list members and keys, got %q", commands)
 	}
@@ -158,18 +163,15 @@ func TestGuideLocksAHostOutOfAMixedCluster(t *testing.T) {
 	s.on(all, "systemctl start serf")
 	s.awaitAlive("lb1", all)
 
-	s.wants(s.lockOutSection(), "reference/differences.md#mixed-clusters")
-	_, cautions, _ := strings.Cut(read(t, "docs/reference/differences.md"), "#if-a-host-is-compromised)")
-	cautions, _, _ = strings.Cut(cautions, "\n\n")
-	s.wants(cautions, "keep `encrypt_key`", "do not write `keys.json`", "`snapshot_path`", `["NEW_KEY"]`)
+	s.wants(s.restartSection(), "do not write `keys.json`", "`encrypt_key`", "`snapshot_path`", `["NEW_KEY"]`)
 	s.on("lb1", "rm /etc/serf/secret.json")
 	s.put("lb1 web1", "/etc/serf/keys.json", s.block("keys.md", "write `/etc/serf/keys.json`"))
 	s.wants(s.on("web1", "! timeout 60 serf agent -config-dir=/etc/serf"), "invalid keys: encrypt_key_file")
 	s.on("web1", "rm /etc/serf/keys.json") // the caution is needed
 
-	createKey, start, listMembers, listKeys := s.lockOutCommands()
+	createKey, start, listMembers, listKeys := s.restartCommands()
 	key := strings.TrimSpace(s.on("lb1", createKey+"; cat new.key"))
-	s.on("lb1", s.block("security.md", lockOutHeading))
+	s.on("lb1", s.block("keys.md", restartHeading))
 	s.on(debian, "systemctl stop serf; rm /var/lib/serf/snapshot")
 	s.put("web1", "/etc/serf/secret.json", `{"encrypt_key": "`+key+`"}`)
 	s.put("web2", "/var/lib/serf/ring", `["`+key+`"]`)
@@ -180,18 +182,6 @@ func TestGuideLocksAHostOutOfAMixedCluster(t *testing.T) {
 	s.lacks(s.on(trusted, listMembers), "web3")
 	s.await("lb1", listKeys+" | grep -F '"+key+"  [3/3]'")
 	s.lacks(s.on("lb1", listKeys), oldKey)
-}
-
-// forgetServersAsPrinted follows "A listed server is no longer a member" for the lists of addLists.
-func (s *site) forgetServersAsPrinted() {
-	s.wants(read(s.t, "docs/troubleshooting.md"), `service "NAME" "optional"`, "remove its `-check`", "add its directory after `find /etc`")
-	s.on("lb1 web1", `sed -i 's/service "api"/& "optional"/' /etc/serf/render/*.tmpl`)
-	s.on("web1", "sed -i s/-check=api=tcp// /etc/serf/render/all.conf")
-	commands := s.block("troubleshooting.md", "The next commands delete the file")
-	s.on("lb1", commands)
-	s.on("web1", strings.Replace(commands, "find /etc", "find /etc /srv", 1))
-	s.await("lb1", `test "$(cat `+caches+`)" = 10.0.0.3:80`)
-	s.await("web1", "! grep 10.0.0.5 "+apiList+" "+allList)
 }
 
 // awaitListed waits until the file of nginx on lb1 has exactly these addresses.
