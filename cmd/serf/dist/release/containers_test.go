@@ -114,7 +114,7 @@ func checkRotation(t *testing.T, pods []pod, tool string, healthy func(pod) bool
 		testutil.Eventually(t, "both are members", func() bool { return strings.Count(p.exec(t, "serf", "members"), "alive") == 2 })
 		awaitHealth(p, true)
 	}
-	step := regexp.MustCompile(`(?m)^` + tool + ` .* (serf keys .*) <new.key &&$`).FindStringSubmatch(readExample(t, examples+"/container-keys.txt"))
+	step := regexp.MustCompile(`(?m)^` + tool + ` .* (serf keys .*) <new.key &&$`).FindStringSubmatch(readExample(t, examples+"/../keys.md"))
 	if step == nil {
 		t.Fatalf("the manual has no rotation with %s", tool)
 	}
