@@ -89,3 +89,43 @@ func TestListedValuesStayText(t *testing.T) {
 		t.Errorf("got status %d with %q", status, stdout)
 	}
 }
+
+func TestHistoryStaysText(t *testing.T) {
+	stdout, _, status := runOn(fakeAgent(t, rpc.ServerConfig{Values: fakeValues(nil)}), true, "values", "-history")
+	if status != 0 || !strings.HasPrefix(stdout, "1970-01-01T00:00:01Z  x  ") || strings.ContainsAny(stdout, "\x1b\u202e") {
+		t.Errorf("got status %d with %q", status, stdout)
+	}
+}
+
+func TestUnconfirmedUndoIsNotToBeRepeated(t *testing.T) {
+	undo := fakeValues(func(context.Context) (rpc.ValueResult, error) {
+		return rpc.ValueResult{Restored: map[string]string{"a": "db1", "b": ""}}, nil
+	})
+	stdout, stderr, status := runOn(fakeAgent(t, rpc.ServerConfig{Values: undo}), true, "values", "-undo=a", "-undo=b")
+	testutil.Want(t, "the status", status, exitUnconfirmed)
+	if !strings.HasPrefix(stdout, "a is now \"db1\"\nb is now not set\n") || !strings.Contains(stderr, "with -set or -delete") {
+		t.Errorf("got %q and %q", stdout, stderr)
+	}
+}
+
+// recordedValues passes on the texts of each write.
+type recordedValues struct {
+	fakeValues
+	written chan map[string]string
+}
+
+func (r recordedValues) Write(_ context.Context, texts map[string]string, _ string) (rpc.ValueResult, error) {
+	r.written <- texts
+	return rpc.ValueResult{Confirmed: true}, nil
+}
+
+func TestSetRemovesOnlyInvisibleCharacters(t *testing.T) {
+	store := recordedValues{written: make(chan map[string]string, 1)}
+	_, _, status := runOn(fakeAgent(t, rpc.ServerConfig{Values: store}), false, "values",
+		"-set", "a=\ufeffon\r\n", "-set", "prefix=[eu] ", "-set", "mail=ops@example.com", "-set", "n=-1", "-delete", "x")
+	if status != 0 {
+		t.Fatalf("got status %d", status)
+	}
+	testutil.WantEqual(t, "the change", <-store.written,
+		map[string]string{"a": "on", "prefix": "[eu] ", "mail": "ops@example.com", "n": "-1", "x": ""})
+}

@@ -14,6 +14,7 @@ func withoutSnapshot(c *agent.Config) { c.SnapshotPath = "" }
 
 // A script sets a value, and then tells all hosts to act on it.
 func TestAllHostsHaveTheValueWhenTheWriteReturns(t *testing.T) {
+	testutil.Slow(t)
 	withSite(t, 60, func(s *site) {
 		s.set(0, "first")
 		s.Pass(time.Minute)
@@ -30,11 +31,12 @@ func TestAllHostsHaveTheValueWhenTheWriteReturns(t *testing.T) {
 			s.Pass(5 * time.Second)
 		}
 		testutil.Want(s.t, "stale reads after 20 writes", stale, 0)
-	}, func(s *site) { s.dir = "" })
+	}, withoutDisks)
 }
 
 // Three servers have snapshots, and the containers around them have none.
 func TestFewDisksConfirmAWrite(t *testing.T) {
+	testutil.Slow(t)
 	withSite(t, 3, func(s *site) {
 		for i := 3; i < 60; i++ {
 			s.start(i, withoutSnapshot)
@@ -68,6 +70,7 @@ func TestProgramsThatUseNoValuesHaveNoPartInThem(t *testing.T) {
 
 // The agents with values are among programs without them. One is cut off for a moment.
 func TestMissedWriteIsRepairedAmongOtherPrograms(t *testing.T) {
+	testutil.Slow(t)
 	withSite(t, 2, func(s *site) {
 		s.start(2)
 		for i := 3; i < 40; i++ {
@@ -87,8 +90,8 @@ func TestMissedWriteIsRepairedAmongOtherPrograms(t *testing.T) {
 			}
 			total += time.Since(began)
 		}
-		if s.t.Logf("the mean delay is %v", total/10); total/10 > time.Minute {
-			s.t.Error("want at most a minute")
+		if total/10 > time.Minute {
+			s.t.Errorf("the mean delay is %v, want at most a minute", total/10)
 		}
 	})
 }

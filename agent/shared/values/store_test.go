@@ -335,7 +335,7 @@ func TestWriteBeyondALimitChangesNothing(t *testing.T) {
 }
 
 func TestWriteWithoutSnapshotsIsNotConfirmed(t *testing.T) {
-	withSite(t, 2, func(s *site) { s.wantResult(s.set(0, "on"), 2, 0, false) }, func(s *site) { s.dir = "" })
+	withSite(t, 2, func(s *site) { s.wantResult(s.set(0, "on"), 2, 0, false) }, withoutDisks)
 }
 
 func TestFailingDiskIsReportedAndRetried(t *testing.T) {
@@ -496,7 +496,7 @@ func TestUnusedValuesCostNothing(t *testing.T) {
 		}
 		s.set(0, "on")
 		s.want("on")
-	}, func(s *site) { s.noUse = true })
+	}, withoutHandlers)
 }
 
 func FuzzDecode(f *testing.F) {
@@ -504,6 +504,8 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"to":"bjA=","table":{"floor":3,"entries":{"x":{"value":"on","stamp":2,"by":"a"}}}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _, _ = DecodeFile(b)
+		_, _ = DecodeBackup(b)
+		_, _ = DecodePatch(b)
 		if m, err := valuetable.DecodeMessage(b); err == nil && m.Table != nil {
 			if again, err := valuetable.DecodeMessage(valuetable.Encode(m)); err != nil || !again.Table.Equal(*m.Table) {
 				t.Errorf("the table changes on its way: %v", err)

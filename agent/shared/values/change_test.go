@@ -1,0 +1,162 @@
+package values_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"serf/agent"
+	. "serf/agent/shared/values"
+	"serf/eventbus"
+	"serf/membership/valuetable"
+	"serf/sim/testutil"
+)
+
+func (s *site) undo(i int, names ...string) map[string]string {
+	s.t.Helper()
+	r, err := s.hosts[i].agent.UndoValues(s.t.Context(), names...)
+	testutil.Require(s.t, err)
+	return r.Restored
+}
+
+func TestUndoRestoresTheStateBeforeAChange(t *testing.T) {
+	type texts = map[string]string
+	first := texts{"host": "db1", "port": "5432"}
+	for _, c := range []struct {
+		what    string
+		changes []texts
+		want    texts
+	}{
+		{"both names", []texts{first, {"host": "db2", "port": "6432"}}, first},
+		{"the same port", []texts{first, {"host": "db2", "port": "5432"}}, first},
+		{"a script that runs twice", []texts{first, {"host": "db2", "port": "5432"}, {"host": "db2", "port": "5432"}}, first},
+		{"a deletion", []texts{first, {"host": "", "port": ""}}, first},
+		{"the first change", []texts{first}, texts{}},
+	} {
+		t.Run(c.what, func(t *testing.T) {
+			withSite(t, 2, func(s *site) {
+				for _, change := range c.changes {
+					s.setAll(0, change)
+				}
+				restored := s.undo(1, "host", "port")
+				testutil.WantEqual(s.t, "the result", restored, texts{"host": c.want["host"], "port": c.want["port"]})
+				s.wantAll(c.want)
+			}, withoutDisks)
+		})
+	}
+}
+
+func TestUndoWithoutAHistoryChangesNothing(t *testing.T) {
+	withSite(t, 0, func(s *site) {
+		h := s.startWithFile(0, sample)
+		s.setAll(0, map[string]string{"y": "1"})
+		for _, name := range []string{"x", "typo"} {
+			if _, err := h.agent.UndoValues(s.t.Context(), "y", name); !errors.Is(err, valuetable.ErrNoPrevious) {
+				s.t.Errorf("%s: got %v", name, err)
+			}
+		}
+		s.set(0, "on") // the same text as in the file
+		s.undo(0, "x")
+		s.wantAll(map[string]string{"x": "on", "y": "1"})
+	})
+}
+
+func TestTextsAreStoredExactly(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		texts := map[string]string{"prefix": "[eu] ", "blank": " ", "mark": "\ufeffon", "file": "@daily", "dash": "-"}
+		s.setAll(0, texts)
+		s.wantAll(texts)
+	})
+}
+
+func TestImportIsOneEventThatNamesItsUser(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		texts := map[string]string{}
+		for n := range 200 {
+			texts[fmt.Sprintf("n%03d", n)] = "on"
+		}
+		_, err := s.hosts[0].Store.Write(s.t.Context(), texts, "ci")
+		testutil.Require(s.t, err)
+		events := s.hosts[1].agent.RecentEvents()
+		if len(events) != 1 {
+			s.t.Fatalf("got %d events, want 1", len(events))
+		}
+		e := events[0]
+		testutil.Want(s.t, "the type", e.Type, eventbus.ValueChanged)
+		testutil.Want(s.t, "the name", e.Name, "n000, n001, n002 and 197 more")
+		testutil.Want(s.t, "the summary", string(e.Payload), `"on", "on", "on" and 197 more by ci on n0`)
+		testutil.Want(s.t, "the number of changes", len(e.Changes), 200)
+		testutil.Want(s.t, "the user", e.Changes["n199"].User, "ci")
+		testutil.Want(s.t, "the counter", s.hosts[1].Status().Changes, 200)
+	})
+}
+
+func TestReadWaitsUntilAKnownTextChanges(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		s.set(0, "old")
+		result := make(chan agent.ValueChange, 1)
+		go func() {
+			changes, _ := s.hosts[1].agent.ReadValues(s.t.Context(), agent.ValueQuery{Known: map[string]string{"x": "old"}})
+			result <- changes["x"]
+		}()
+		s.setAll(0, map[string]string{"other": "1"})
+		s.Pass(time.Minute)
+		testutil.Want(s.t, "results before the change", len(result), 0)
+		began := time.Now()
+		s.set(0, "new")
+		got := <-result
+		got.Stamp = 0
+		want := agent.ValueChange{Value: "new", Previous: "old", By: "n0", User: LocalUser(os.Getuid()), Time: began.Unix()}
+		if got.Time == want.Time+1 { // the write first asks the other host
+			want.Time++
+		}
+		testutil.Want(s.t, "the change", got, want)
+	})
+}
+
+func TestWaitingReadEndsWithTheAgent(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		a := s.hosts[0].agent
+		time.AfterFunc(time.Minute, func() { _ = a.Shutdown() })
+		if _, err := a.ReadValues(s.t.Context(), agent.ValueQuery{Known: map[string]string{"x": ""}}); err == nil {
+			s.t.Error("the read has succeeded")
+		}
+	})
+}
+
+func TestStrictReadFailsOnAHostThatIsCutOff(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		s.set(0, "old")
+		s.Isolate(2)
+		s.set(0, "new")
+		for range 2 { // before and after the host has noticed
+			a := s.hosts[2].agent
+			changes, err := a.ReadValues(s.t.Context(), agent.ValueQuery{})
+			testutil.Require(s.t, err)
+			testutil.Want(s.t, "an ordinary read", changes["x"].Value, "old")
+			if _, err := a.ReadValues(s.t.Context(), agent.ValueQuery{Strict: true}); err == nil {
+				s.t.Error("a strict read has succeeded")
+			}
+			s.Pass(2 * time.Minute)
+		}
+	})
+}
+
+func TestWriteWhoseContextEndsIsNotConfirmed(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		s.set(0, "old")
+		s.Isolate(2) // the confirmation waits for it
+		ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Second)
+		defer cancel()
+		r, err := s.hosts[0].Write(ctx, "x", "new")
+		testutil.Require(s.t, err)
+		testutil.Want(s.t, "confirmed", r.Confirmed, false)
+		testutil.Want(s.t, "the counter", s.hosts[0].Status().Unconfirmed, 1)
+		s.Isolate()
+		s.Pass(time.Minute)
+		s.want("new")
+	})
+}
