@@ -76,7 +76,7 @@ func TestDeletionOfAnUnsetNameGetsAWarning(t *testing.T) {
 		return rpc.ValueResult{Confirmed: true}, nil
 	})})
 	for name, want := range map[string]bool{"x": false, "typo": true} {
-		_, stderr, status := runOn(addr, false, "values", "-delete", name)
+		_, stderr, status := runOn(addr, true, "values", "-delete", name)
 		if status != 0 || strings.Contains(stderr, "is not set") != want {
 			t.Errorf("%s: got status %d with %q", name, status, stderr)
 		}

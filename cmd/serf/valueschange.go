@@ -36,7 +36,7 @@ func (p *program) setValues(c *cli.Context) error {
 	for _, name := range texts(c, "delete") {
 		// The deletion is still made, because a host that is cut off may have the value.
 		if all, err := client.Values(c.Context, name); err == nil && all[name].Value == "" {
-			p.warnOfEach([]string{name + " is not set; run serf values to list all values"})
+			p.warn(name + " is not set; run serf values to list all values")
 		}
 	}
 	r, err := client.SetValues(c.Context, change)
