@@ -115,6 +115,8 @@ func (a *countedAgent) groups(request string) (groups map[string]map[string]stri
 	a.change(func() {
 		a.requests[request]++
 		groups = map[string]map[string]string{"view": {"state": a.stats.state}, "suspects": a.stats.suspects}
+		groups["view"]["key_switched"] = a.stats.keySwitched
+		groups["view"]["watched_since"] = a.stats.watchedSince
 		if a.generation > 0 {
 			groups["view"]["generation"] = fmt.Sprint(a.generation)
 		}
@@ -306,4 +308,36 @@ func TestFileAndTemplateAreFollowedWithoutNewLists(t *testing.T) {
 	a.edit(`{{range members}}{{.Node}},{{end}}`)
 	a.awaitFile("out", "a,b,")
 	testutil.Want(t, "lists", a.count("members"), 1)
+}
+
+func TestLockedOutServerLeavesTheFileEvenAsTheLastOne(t *testing.T) {
+	lb := &eventbus.Member{Name: "lb", Addr: netip.MustParseAddrPort("127.0.0.2:7946"), Status: eventbus.StatusAlive}
+	a := newCountedAgent(t, lb, aliveA)
+	testutil.WriteFile(t, a.options.Template, `upstream web {`+nodes+`} {{range members}}{{.Node}} {{end}}`)
+	stop := a.start()
+	a.awaitFile("out", "upstream web {a } a lb ")
+	a.change(func() {
+		a.stats.keySwitched = time.Now().Format(time.RFC3339)
+		a.removed = []string{"a"}
+	})
+	a.set(lb, named("a", eventbus.StatusLeaving))
+	const empty = "upstream web {\n  server " + standIn + ";} "
+	a.awaitFile("out", empty+"lb ")
+	a.awaitLog("http: a (127.0.0.97:80) is not listed: the member was locked out")
+	stop()
+
+	a.set(lb, named("c", eventbus.StatusFailed))
+	a.start()
+	a.awaitFile("out", empty+"c lb ")
+}
+
+func TestServerGoesIfItWasPrunedWhileTheAgentWasDown(t *testing.T) {
+	a := newCountedAgent(t, aliveA, aliveB)
+	testutil.WriteFile(t, a.options.Template, nodes+`| {{range members}}{{.Node}} {{end}}`)
+	a.change(func() { a.stats.watchedSince = time.Now().Add(-time.Hour).Format(time.RFC3339) })
+	a.start()
+	a.awaitFile("out", "a b | a b ")
+	a.restart(1, aliveA)
+	a.awaitFile("out", "a | a ")
+	a.awaitLog("is not listed: the member was pruned while this command or its agent was not running")
 }

@@ -2,7 +2,9 @@ package render
 
 import (
 	"context"
+	"encoding/json"
 	"io"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -98,4 +100,40 @@ func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
 			t.Errorf("%s gives a new text:\n%s", path, text)
 		}
 	}
+}
+
+// The last release has written the files in testdata/values. It has printed the defaults for
+// allow=10.1.0.0/16,10.2.0.0/16 and for version=1.4.2+build5.
+func TestValuesOfTheLastReleaseAreKept(t *testing.T) {
+	const dir = "testdata/values/"
+	c := checks{"http": nil}
+	s := newState(c, nil)
+	testutil.Require(t, s.load(dir+"state.json"))
+	l, err := readLayout(t.Context(), dir+"template", c, time.Hour)
+	testutil.Require(t, err)
+	r := renderer{checks: c, layout: l, state: s, log: newReporter(printLines(io.Discard), time.Hour)}
+	r.samplers = newSamplers(c, fastTiming)
+	input := r.decide(s.Hosts.Known["web1"].Seen, serverlist.View{}, true).input
+	p, err := l.fill(t.Context(), input)
+	testutil.Require(t, err)
+	wantFile(t, dir+"out", strings.Replace(string(p.text), "version 1.4.2+build5\n", "version 1\n", 1))
+	testutil.Want(t, "version", p.asked["version"], "1.4.2+build5")
+	wantError(t, p.skipped.problem(), `cannot use allow="10.1.0.0/16,10.2.0.0/16"`)
+
+	// After a downgrade, that release finds all that it has stored.
+	path := filepath.Join(t.TempDir(), "state")
+	s = newState(c, nil)
+	testutil.Require(t, s.load(dir+"state.json"))
+	testutil.Require(t, s.save(path))
+	saved := readFields(t, path)
+	for name, want := range readFields(t, dir+"state.json") {
+		testutil.WantEqual(t, name, saved[name], want)
+	}
+}
+
+func readFields(t *testing.T, path string) (fields map[string]any) {
+	content, err := os.ReadFile(path)
+	testutil.Require(t, err)
+	testutil.Require(t, json.Unmarshal(content, &fields))
+	return fields
 }
