@@ -76,6 +76,18 @@ func TestFilterSelectsMembersThatMatchBeforeOrAfter(t *testing.T) {
 	}
 }
 
+func TestFilterMatchesWholeValues(t *testing.T) {
+	tags, err := newFilter(map[string]string{"env": "prod|canary"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for env, want := range map[string]bool{"prod": true, "canary": true, "prod-test": false, "old-canary": false} {
+		if got := tags.match(newMember("a", "alive", "env="+env)); got != want {
+			t.Errorf("%s: got %v, want %v", env, got, want)
+		}
+	}
+}
+
 func TestManyChangesAreOneLine(t *testing.T) {
 	var alive, failed []rpc.Member
 	for i := range 1000 {
