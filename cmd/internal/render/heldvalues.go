@@ -26,17 +26,56 @@ const fallbacksMax = 3
 type pendingChange struct {
 	// Texts has "" for a deletion. It is never modified, because executions read it concurrently.
 	Texts map[string]string
-	// Failures counts the reloads that have failed with this change.
+	// Failures counts the reloads that have failed because of this change.
 	Failures int `json:",omitempty"`
 
-	// retryAt is zero unless the change is held, which keeps it from the template.
+	// retryAt is zero unless the change is held after a failure.
 	retryAt time.Time
-	// wasStored reports a change from before the start. The file that was found may have it already,
-	// and then proves nothing by failing too.
-	wasStored bool
+
+	// If the previous file fails too, nothing is known about the change. That file may have it
+	// already after a restart, or its reload may have failed by chance. So the change is left out of
+	// one attempt from time to time. These fields are used only while Failures is 0.
+	trials    int       // that have begun
+	trialAt   time.Time // of the next one; zero before the first failure
+	isOnTrial bool      // it is left out until an attempt without it has a result
 }
 
-func (c *pendingChange) isHeld() bool { return !c.retryAt.IsZero() }
+// isHeld reports whether c is kept from the template.
+func (c *pendingChange) isHeld() bool { return c.isOnTrial || !c.retryAt.IsZero() }
+
+// blame holds c after a reload has failed because of it. The first retry is quick, because the
+// failure may have been that of another change in the same text, or of a script.
+func (c *pendingChange) blame(now time.Time, t timing) {
+	c.retryAt = now.Add(t.backoffMin)
+	if c.Failures > 0 {
+		c.retryAt = now.Add(heldDelay(t, c.Failures-1))
+	}
+	c.Failures++
+	c.isOnTrial = false
+}
+
+// suspect takes a failure with c whose cause is not known, and reports whether a trial begins.
+func (c *pendingChange) suspect(now time.Time, t timing) bool {
+	if c.trialAt.IsZero() {
+		c.trialAt = now.Add(heldDelay(t, 0))
+	}
+	if now.Before(c.trialAt) {
+		return false
+	}
+	c.trials++
+	c.trialAt = now.Add(heldDelay(t, c.trials))
+	c.isOnTrial = true
+	return true
+}
+
+// heldDelay returns timing.heldMin, doubled the given number of times.
+func heldDelay(t timing, doublings int) time.Duration {
+	delay := t.heldMin
+	for i := 0; i < doublings && delay < t.rejectedMax; i++ {
+		delay *= 2
+	}
+	return min(delay, t.rejectedMax)
+}
 
 // overlaps reports whether c changes one of the names in texts.
 func (c *pendingChange) overlaps(texts map[string]string) bool {
@@ -207,38 +246,43 @@ func (h *valueHistory) confirm(loaded []*pendingChange) (isNew bool) {
 	return isNew
 }
 
-// hold takes the changes that may have caused the failure r, and reports whether it holds any of them.
-func (h *valueHistory) hold(now time.Time, t timing, suspects []*pendingChange, r reloadResult) (isNew bool) {
-	for _, c := range suspects {
-		// A program that is stopped proves nothing, but could not start with a text that it has rejected.
-		isAtFault := r.isTextAtFault || c.Failures > 0 || (c.wasStored && r.wasRunning)
-		if isAtFault && !c.isHeld() && slices.Contains(h.Pending, c) {
-			c.Failures++
-			c.retryAt = now.Add(retryDelay(t, c.Failures))
+// judge takes the result of a reload, and reports whether it has changed h. r.offered is not nil.
+func (h *valueHistory) judge(now time.Time, t timing, r reloadResult) (isNew bool) {
+	tried := r.offered.values
+	for _, c := range h.Pending {
+		switch {
+		case !c.isOnTrial || slices.Contains(tried.changes, c):
+			continue
+		case r.err == nil:
+			c.blame(now, t)
+		default:
+			// The cause is elsewhere. Once it is fixed, the program must find the new value.
+			c.isOnTrial = false
+		}
+		isNew = true
+	}
+	if r.err == nil {
+		return h.confirm(tried.changes) || isNew
+	}
+	for _, c := range tried.suspects(r.offered.asked) {
+		switch {
+		case c.isHeld() || !slices.Contains(h.Pending, c):
+			// The attempt began before the change was held or replaced.
+		case r.isTextAtFault || c.Failures > 0:
+			// A stopped program proves nothing, but could not start with a text that it has rejected.
+			c.blame(now, t)
 			isNew = true
+		case !r.wasStopped:
+			isNew = c.suspect(now, t) || isNew
 		}
 	}
 	return isNew
-}
-
-// retryDelay returns how long a change is held. The first retry is quick, because the failure may
-// have been that of another change in the same text, or of a script.
-func retryDelay(t timing, failures int) time.Duration {
-	if failures == 1 {
-		return t.backoffMin
-	}
-	delay := t.heldMin
-	for i := 2; i < failures && delay < t.rejectedMax; i++ {
-		delay *= 2
-	}
-	return min(delay, t.rejectedMax)
 }
 
 // holdStored holds the changes that have failed before a restart. It gives the program time to
 // start, because the file has the rejected text during a retry.
 func (h *valueHistory) holdStored(now time.Time, t timing) {
 	for _, c := range h.Pending {
-		c.wasStored = true
 		if c.Failures > 0 {
 			c.retryAt = now.Add(t.boot)
 		}
@@ -247,7 +291,7 @@ func (h *valueHistory) holdStored(now time.Time, t timing) {
 
 // retryOne releases the held change that has been due longest, and reports whether there is one.
 func (h *valueHistory) retryOne(now time.Time) bool {
-	isWaiting := func(c *pendingChange) bool { return !c.isHeld() || now.Before(c.retryAt) }
+	isWaiting := func(c *pendingChange) bool { return c.retryAt.IsZero() || now.Before(c.retryAt) }
 	due := slices.DeleteFunc(slices.Clone(h.Pending), isWaiting)
 	if len(due) == 0 {
 		return false
@@ -262,6 +306,16 @@ func (h *valueHistory) retryAll() {
 	for _, c := range h.Pending {
 		c.retryAt = time.Time{}
 	}
+	h.endTrials()
+}
+
+// endTrials releases the changes that are on trial, and reports whether there were any.
+func (h *valueHistory) endTrials() (hadTrial bool) {
+	for _, c := range h.Pending {
+		hadTrial = hadTrial || c.isOnTrial
+		c.isOnTrial = false
+	}
+	return hadTrial
 }
 
 // problem returns the warning about the changes that have made a reload fail, or nil.

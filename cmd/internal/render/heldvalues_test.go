@@ -2,6 +2,7 @@ package render
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -22,6 +23,9 @@ type valuesHost struct {
 	now    time.Time
 	loaded string   // the text that the program uses
 	tried  []string // by all reloads
+
+	isBroken      bool // the program rejects all texts
+	provesNothing bool // it also rejects the previous file
 }
 
 func newValuesHost(t *testing.T, template string) *valuesHost {
@@ -43,11 +47,14 @@ func (h *valuesHost) reload() bool {
 		return false
 	}
 	h.tried = append(h.tried, string(p.text))
-	if strings.Contains(string(p.text), "typo") {
-		return h.hold(h.now, defaultTiming, p.values.suspects(p.asked), reloadResult{isTextAtFault: true})
+	r := reloadResult{offered: contentOf(p)}
+	if h.isBroken || strings.Contains(string(p.text), "typo") {
+		r.err = errors.New("rejected")
+		r.isTextAtFault = !h.isBroken && !h.provesNothing
+	} else {
+		h.loaded = string(p.text)
 	}
-	h.loaded = string(p.text)
-	return h.confirm(p.values.changes)
+	return h.judge(h.now, defaultTiming, r)
 }
 
 // settle reloads for a few seconds, which includes the first retry of each change.
@@ -163,8 +170,35 @@ func TestStoppedProgramHoldsOnlyAValueThatItHasRejected(t *testing.T) {
 	h := newValuesHost(t, `{{value "x"}} {{value "y"}}`)
 	h.play([]string{"x=1|y=1", "x=typo", "y=2..."})
 	h.retryAll()
-	h.hold(h.now, defaultTiming, h.Pending, reloadResult{})
+	h.isBroken = true
+	h.settle()
 	testutil.WantEqual(t, "values", h.offered().texts(), map[string]string{"x": "1", "y": "2"})
+}
+
+func TestValueIsFoundOutEvenIfThePreviousFileFails(t *testing.T) {
+	h := newValuesHost(t, `{{value "x"}} {{value "y"}}`)
+	h.play([]string{"x=1|y=1"})
+	h.provesNothing = true
+	h.play([]string{"x=typo|y=2"})
+	for range 20 {
+		h.settle()
+	}
+	testutil.Want(t, "text", h.loaded, "1 2")
+}
+
+// The operator may fix another site and restart the program at any time.
+func TestFileKeepsANewValueWhileAllReloadsFail(t *testing.T) {
+	h := newValuesHost(t, `{{value "x"}}`)
+	h.play([]string{"x=old"})
+	h.isBroken = true
+	h.tried = nil
+	h.play([]string{"x=new"})
+	for range 60 {
+		h.settle()
+		testutil.Want(t, "value", h.offered().texts()["x"], "new")
+	}
+	testutil.Want(t, "trials in five minutes", strings.Count(strings.Join(h.tried, " "), "old"), 3)
+	testutil.Require(t, h.problem())
 }
 
 // Each write sets the host, the port or both. The program never gets half of a write.

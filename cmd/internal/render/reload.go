@@ -32,7 +32,7 @@ func validateReload(command, pidFile string) error {
 		return fmt.Errorf("invalid -reload %q: want a command; the shell would treat this as an option", command)
 	}
 	if output, err := procgroup.SyntaxTest(command).CombinedOutput(); err != nil {
-		return fmt.Errorf("invalid -reload %q: %w", command, tail(output).explain(err))
+		return fmt.Errorf("invalid -reload %q: %w", command, tail(output).explain(fmt.Errorf("the shell failed with %w", err)))
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ type reloadResult struct {
 	offered *content // the text of the attempt; nil if it had none, or is in progress
 	// isTextAtFault reports that the program has loaded the previous file after it rejected a later one.
 	isTextAtFault bool
-	wasRunning    bool // the process in the pid file was running when the attempt began
+	wasStopped    bool // there is a pid file, and its process was not running when the attempt began
 }
 
 func newReloader(o Options, t timing) *reloader {
@@ -97,7 +97,7 @@ func (r *reloader) serve(ctx context.Context) {
 			r.forgetLateLoads()
 		}
 		result.request = latest
-		result.wasRunning = r.isRunning()
+		result.wasStopped = r.pidFile != "" && !r.isRunning()
 		result.offered, result.err = r.attempt(ctx)
 		result.isTextAtFault = r.file.knownCause() == causeText
 		if ctx.Err() != nil {
@@ -255,7 +255,7 @@ func (r *reloader) runCommand(ctx context.Context) error {
 	case err == nil:
 		return nil
 	}
-	return output.explain(err)
+	return output.explain(fmt.Errorf("the command failed with %w", err))
 }
 
 // settle looks at the program when it is no longer known to be loading, or after reloadTimeout.

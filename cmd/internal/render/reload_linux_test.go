@@ -325,7 +325,7 @@ func TestNewListsDoNotResetTheDelayOfRejectedLoads(t *testing.T) {
 
 	// A reload command may be able to start a program that has exited.
 	program.Kill()
-	testutil.Want(t, "error", fmt.Sprint((<-r.results).err), "exit status 1: cannot bind socket")
+	testutil.Want(t, "error", fmt.Sprint((<-r.results).err), "the command failed with exit status 1, and printed: cannot bind socket")
 }
 
 // A repair takes minutes, and the operator's reload then empties the file for a moment.

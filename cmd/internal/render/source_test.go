@@ -313,15 +313,15 @@ func TestFileAndTemplateAreFollowedWithoutNewLists(t *testing.T) {
 func TestLockedOutServerLeavesTheFileEvenAsTheLastOne(t *testing.T) {
 	lb := &eventbus.Member{Name: "lb", Addr: netip.MustParseAddrPort("127.0.0.2:7946"), Status: eventbus.StatusAlive}
 	a := newCountedAgent(t, lb, aliveA)
-	testutil.WriteFile(t, a.options.Template, `upstream web {`+nodes+`} {{range members}}{{.Node}} {{end}}`)
+	testutil.WriteFile(t, a.options.Template, `upstream web { `+nodes+`} {{range members}}{{.Node}} {{end}}`)
 	stop := a.start()
-	a.awaitFile("out", "upstream web {a } a lb ")
+	a.awaitFile("out", "upstream web { a } a lb ")
 	a.change(func() {
 		a.stats.keySwitched = time.Now().Format(time.RFC3339)
 		a.removed = []string{"a"}
 	})
 	a.set(lb, named("a", eventbus.StatusLeaving))
-	const empty = "upstream web {\n  server " + standIn + ";} "
+	const empty = "upstream web {\n  server " + standIn + "; } "
 	a.awaitFile("out", empty+"lb ")
 	a.awaitLog("http: a (127.0.0.97:80) is not listed: the member was locked out")
 	stop()

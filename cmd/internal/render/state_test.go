@@ -122,7 +122,7 @@ func TestValuesOfTheLastReleaseAreKept(t *testing.T) {
 
 	// After a downgrade, that release finds all that it has stored.
 	path := filepath.Join(t.TempDir(), "state")
-	s = newState(c, nil)
+	s = newState(c, map[string]string{})
 	testutil.Require(t, s.load(dir+"state.json"))
 	testutil.Require(t, s.save(path))
 	saved := readFields(t, path)

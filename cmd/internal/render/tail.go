@@ -25,5 +25,5 @@ func (t tail) explain(err error) error {
 	if line == "" {
 		return err
 	}
-	return fmt.Errorf("%w: %s", err, journal.QuoteUnprintable(line))
+	return fmt.Errorf("%w, and printed: %s", err, journal.QuoteUnprintable(line))
 }

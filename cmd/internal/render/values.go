@@ -149,17 +149,11 @@ func (k *keeper) judgeValues(r reloadResult) {
 	if r.offered == nil {
 		return
 	}
-	values := r.offered.values
-	var isNew bool
-	switch inFile := k.output.current; {
-	case r.err == nil:
-		isNew = k.state.confirm(values.changes)
-	case inFile == nil || !maps.Equal(inFile.asked, r.offered.asked):
-		// The program may have read the later values, and the next attempt is already requested.
-	default:
-		isNew = k.state.hold(time.Now(), k.timing, values.suspects(r.offered.asked), r)
+	inFile := k.output.current
+	if r.err != nil && (inFile == nil || !maps.Equal(inFile.asked, r.offered.asked)) {
+		return // the program may have read the later values, and the next attempt is already requested
 	}
-	if isNew {
+	if k.state.judge(time.Now(), k.timing, r) {
 		k.noteNewValues()
 	}
 }
@@ -167,22 +161,35 @@ func (k *keeper) judgeValues(r reloadResult) {
 // settleValues confirms the changes that have needed no reload, and retries a held one: a name may
 // resolve by now.
 func (k *keeper) settleValues(now time.Time) {
-	inFile := k.output.current
-	if len(k.state.Pending) == 0 || inFile == nil {
+	if len(k.state.Pending) == 0 {
 		return
 	}
-	requested := k.reloader.latest.Load()
-	hasNoReload := k.options.Reload == ""
-	if (hasNoReload || k.drains.loaded == requested) && k.state.confirm(inFile.values.changes) {
+	inFile := k.output.current
+	isLoaded := inFile != nil && (k.options.Reload == "" || k.drains.loaded == k.reloader.latest.Load())
+	if isLoaded && k.state.confirm(inFile.values.changes) {
 		k.noteNewValues()
 	}
+	if k.isOutdated || k.executor.isBusy() {
+		return // the page is not that of the present values
+	}
+	if k.err != nil && k.state.endTrials() {
+		// The template may need the value, as when it has no default. No reload would end the trial.
+		k.isOutdated = true
+		return
+	}
 	// Changes are retried one at a time, and the servers get a reload without any of them first.
-	isExecuted := !k.isOutdated && !k.executor.isBusy() && k.page != nil
-	isWritten := isExecuted && maps.Equal(k.page.asked, inFile.asked)
-	isTried := hasNoReload || k.triedRequest == requested
-	if isWritten && isTried && k.state.retryOne(now) {
+	if (k.err != nil || k.isPageTried()) && k.state.retryOne(now) {
 		k.isOutdated = true
 	}
+}
+
+// isPageTried reports whether the file has the values of the page, and their reload has ended.
+func (k *keeper) isPageTried() bool {
+	inFile := k.output.current
+	if k.page == nil || inFile == nil || !maps.Equal(k.page.asked, inFile.asked) {
+		return false
+	}
+	return k.options.Reload == "" || k.triedRequest == k.reloader.latest.Load()
 }
 
 // logValues logs the values in which a page differs from the previous one, which may be nil.

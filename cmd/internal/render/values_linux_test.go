@@ -91,3 +91,19 @@ func TestValueIsHeldAfterARestartDuringItsReload(t *testing.T) {
 	s.start()
 	s.awaitFile("loaded", "b c on")
 }
+
+// No earlier value exists, so the template fails whenever this one is left out.
+func TestFirstValueReachesAProgramThatStartsLate(t *testing.T) {
+	s, values := newValuesSite(t, nodes+`{{value "x"}}`)
+	s.setReload(picky + " && cp out loaded")
+	testutil.WriteFile(t, s.path("stopped"), "")
+	values.set(t)
+	s.start()
+	s.awaitLog("the value x is not set")
+	values.set(t, "x=db1")
+	s.awaitRuns("a b c db1", 5)
+	s.a.isDrained.Store(true)
+	s.awaitRuns("b c db1", 1)
+	testutil.Require(t, os.Remove(s.path("stopped")))
+	s.awaitFile("loaded", "b c db1")
+}

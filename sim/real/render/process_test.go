@@ -87,7 +87,7 @@ func TestProcessOneReapsTheDaemonsOfReloads(t *testing.T) {
 	r := startRenderer(t, a.RPC, t.TempDir(), "none", withFlags("-reload="+script), func(cmd *exec.Cmd) {
 		cmd.Path, cmd.Args = unshare, append([]string{"unshare", "--pid", "--mount-proc", "--kill-child"}, cmd.Args...)
 	})
-	r.awaitLog("cannot reload: exit status 3")
+	r.awaitLog("cannot reload: the command failed with exit status 3")
 }
 
 func TestMetricNamesAServiceWithoutServers(t *testing.T) {
