@@ -3,6 +3,7 @@ package membership
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"serf/membership/internal/env"
 	"serf/membership/internal/roster"
@@ -27,7 +28,7 @@ const (
 // View is an immutable snapshot of the cluster as this member sees it. Any number of goroutines may
 // read it. Views share the members that have not changed between them.
 type View struct {
-	// Generation increases with every change of a member or of State.
+	// Generation increases with every change of a member, of WatchedSince or of State.
 	Generation uint64
 	// Local is the local member.
 	Local *Member
@@ -44,6 +45,10 @@ type View struct {
 	Private []*Member
 	// Absences describes each member of Remembered and Private, by name.
 	Absences map[string]Absence
+	// WatchedSince is the time since which the cluster has seen all departures: a member that was
+	// alive later is in Known, unless it was pruned or has expired. It is zero while the local member
+	// is alone.
+	WatchedSince time.Time
 	// State is the state of the local member.
 	State LocalState
 
@@ -81,6 +86,8 @@ func (c *Cluster) View() *View {
 		Private:    absent.Private,
 		Absences:   absent.Absences,
 		State:      c.env.State(),
+
+		WatchedSince: c.table.WatchedSince(),
 	}
 	c.view.known = c.view.Known()
 	return c.view
@@ -117,6 +124,11 @@ func (c *Cluster) LamportTimes() (member, event, query uint64) {
 
 // Knows reports whether there is a member with the name, in any status.
 func (c *Cluster) Knows(name string) bool { return c.table.Member(name) != nil }
+
+// AwaitsDepartures reports whether the first push/pull has shown that a peer knows departed members,
+// which View.Remembered still lacks. It is for the packages of this module only, and may change in
+// any release.
+func (c *Cluster) AwaitsDepartures() bool { return c.table.AwaitsList() }
 
 // Removals names the latest members whose leave no view shows, because they were unknown or were
 // pruned immediately. It is immutable, and nil has no names. It is for the packages of this module

@@ -1,10 +1,14 @@
 package snapshot
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"serf/eventbus"
 )
 
 // This file has the lines that only describe members: their tags, and when they departed. Other
@@ -16,6 +20,18 @@ type About struct {
 	Tags map[string]string
 	// Since is the Unix time from which the member counts as departed, or 0 if that is not known.
 	Since int64
+}
+
+// AboutMember describes m, whose tags are known. departed is zero unless m has failed or left.
+func AboutMember(m *eventbus.Member, departed time.Time) About {
+	about := About{Tags: m.Tags}
+	if about.Tags == nil {
+		about.Tags = map[string]string{}
+	}
+	if !departed.IsZero() {
+		about.Since = departed.Unix()
+	}
+	return about
 }
 
 // tagsBytesMax limits the quoted tags of a member, so that its line fits one checksum.
@@ -43,7 +59,8 @@ func parseTags(text string) map[string]string {
 	tags := make(map[string]string)
 	for ok && rest != "}" {
 		var key string
-		if key, rest, ok = cutQuoted(rest); ok {
+		key, rest, ok = cutQuoted(rest)
+		if ok {
 			tags[key], rest, ok = cutQuoted(rest)
 		}
 	}
@@ -87,7 +104,8 @@ func (s *State) applyAbout(rest []byte, intact bool) (reason string) {
 }
 
 func (s *State) recordAbout(dst []byte, name string, about About) []byte {
-	m, tags := s.find(name), quoteTags(about.Tags)
+	m := s.find(name)
+	tags := quoteTags(about.Tags)
 	if m == nil || s.leaving || (m.since == about.Since && m.tags == tags) {
 		return dst
 	}
@@ -97,7 +115,8 @@ func (s *State) recordAbout(dst []byte, name string, about About) []byte {
 
 func (s *State) setAbout(m *member, since int64, tags string) {
 	s.tagBytes += len(tags) - len(m.tags)
-	m.since, m.tags = since, tags
+	m.since = since
+	m.tags = tags
 }
 
 // recordLeft first removes the member for other readers, which must not contact it.
@@ -107,7 +126,10 @@ func (s *State) recordLeft(dst []byte, r Record) []byte {
 		return dst
 	}
 	dst = s.recordGone(dst, r.Name)
-	if !ok || s.leaving || s.setLeft([]byte(r.Name), []byte(addr)) != "" {
+	if !ok || s.leaving {
+		return dst
+	}
+	if reason := s.setLeft([]byte(r.Name), []byte(addr)); reason != "" {
 		return dst
 	}
 	return appendDeparted(dst, leftPrefix, r.Name, addr)
@@ -120,4 +142,44 @@ func (s *State) setLeft(name, addr []byte) string {
 		m.left = true
 	}
 	return reason
+}
+
+// aboutAll returns what the file knows about the members, or nil if that is nothing.
+func aboutAll(members []*member) map[string]About {
+	var all map[string]About
+	parsed := make(map[string]map[string]string) // most members have the same tags
+	for _, m := range members {
+		if m.since == 0 && m.tags == "" {
+			continue
+		}
+		if all == nil {
+			all = make(map[string]About, len(members))
+		}
+		if parsed[m.tags] == nil {
+			parsed[m.tags] = parseTags(m.tags)
+		}
+		all[m.name] = About{Tags: parsed[m.tags], Since: m.since}
+	}
+	return all
+}
+
+func (s *State) recordDrains(dst []byte, drains map[string]string) []byte {
+	text := quoteTags(drains)
+	if text == cmp.Or(s.drains, "{}") {
+		return dst
+	}
+	s.drains = text
+	return append(dst, drainsPrefix+text+"\n"...)
+}
+
+// applyDrains applies the text after drainsPrefix. A damaged line could drain the wrong service.
+func (s *State) applyDrains(rest []byte, intact bool) (reason string) {
+	switch {
+	case !intact:
+		return reasonDamaged
+	case len(rest) > tagsBytesMax:
+		return reasonLong
+	}
+	s.drains = string(rest)
+	return ""
 }

@@ -16,14 +16,19 @@ func TestDepartedMembersKeepTheirTags(t *testing.T) {
 	var file []byte
 	for name, status := range map[string]eventbus.Status{"f": eventbus.StatusFailed, "l\n": eventbus.StatusLeft} {
 		file = s.AppendRecord(file, Record{Kind: RecordAlive, Name: name, Addr: addr})
-		for _, r := range Departure(&eventbus.Member{Name: name, Addr: addr, Status: status}, tags, time.Unix(77, 0)) {
+		for _, r := range Departure(&eventbus.Member{Name: name, Addr: addr, Status: status}, About{tags, 77}) {
 			file = s.AppendRecord(file, r)
 		}
 	}
-	file = s.AppendRecord(file, Record{Kind: RecordKnownAt, LTime: 3})
+	for _, r := range []Record{
+		{Kind: RecordWatch, Hash: 9}, clockRecord(5), {Kind: RecordKnownAt, LTime: 3}, clockRecord(6),
+	} {
+		file = s.AppendRecord(file, r)
+	}
 	file = s.AppendRecord(file, Record{Kind: RecordDrains, About: &About{Tags: tags}})
 	want := Recovered{
 		Failed: []JoinTarget{{"f", addr}}, Gone: []JoinTarget{{"l\n", addr}}, KnownAt: time.UnixMilli(3), WasAlone: true, Drains: tags,
+		Clock: 6, KnownClock: 5, Watch: 9,
 		About: map[string]About{"f": {tags, 77}, "l\n": {tags, 77}},
 	}
 	image := s.Image()

@@ -8,12 +8,13 @@ import (
 
 // Image is an immutable copy of a State. Another goroutine can encode it while the state changes.
 type Image struct {
-	node, drains   string
-	seeds, knownAt uint64
-	members        []member
-	clock, query   uint64
-	events         finishedEvents
-	leaving        bool
+	node, drains string
+	seeds, watch uint64
+	knownAt      knownAt
+	members      []member
+	clock, query uint64
+	events       finishedEvents
+	leaving      bool
 }
 
 // Image returns a copy of the state. For 10,000 members this takes 0.3 ms.
@@ -24,6 +25,7 @@ func (s *State) Image() Image {
 		seeds:   s.seeds,
 		members: slices.Clone(s.members),
 		knownAt: s.knownAt,
+		watch:   s.watch,
 		clock:   s.clock,
 		query:   s.query,
 		events:  s.events,
@@ -60,7 +62,7 @@ func (m *Image) appendMembers(dst []byte) (lines []byte, n int) {
 		if x.failure != 0 {
 			failed = append(failed, x)
 		}
-		if !x.isRemoved() && !x.left { // as the last release counts them
+		if !x.isRemoved() && !x.left { // readers that skip leftPrefix must get the same count
 			n++
 		}
 	}
@@ -80,8 +82,8 @@ func (m *Image) appendMembers(dst []byte) (lines []byte, n int) {
 	return dst, n
 }
 
-// appendRest appends the local name, the seeds, the clocks, the finished events and the leave. Each
-// has its own checksum, so that damage to one does not affect the others.
+// appendRest appends all lines that describe no member. Each has its own checksum, so that damage to
+// one does not affect the others.
 func (m *Image) appendRest(dst []byte) []byte {
 	if m.node != "" {
 		dst = AppendChecksummed(dst, appendNode(nil, m.node))
@@ -89,8 +91,11 @@ func (m *Image) appendRest(dst []byte) []byte {
 	if m.drains != "" {
 		dst = AppendChecksummed(dst, []byte(drainsPrefix+m.drains+"\n"))
 	}
-	if m.knownAt != 0 {
-		dst = AppendChecksummed(dst, appendClock(nil, knownAtPrefix, m.knownAt))
+	if m.knownAt != (knownAt{}) {
+		dst = AppendChecksummed(dst, appendKnownAt(nil, m.knownAt))
+	}
+	if m.watch != 0 {
+		dst = AppendChecksummed(dst, appendClock(nil, watchPrefix, m.watch))
 	}
 	if m.seeds != 0 {
 		dst = AppendChecksummed(dst, appendClock(nil, seedsPrefix, m.seeds))

@@ -26,7 +26,9 @@ import (
 //	# failed: NAME IP:PORT        the member failed; its next not-alive line keeps it failed
 //	# left: NAME IP:PORT          the member has left; its next not-alive line removes it
 //	# about: N "NAME"{"K""V"…}    the member departed at the Unix time N, or 0, and has these tags
-//	# known-at: N                 no peer was met since the Unix time N in ms; 1: never; 0: one was
+//	# known-at: N CLOCK           no peer was met since the Unix time N in ms, when the member clock
+//	                              was CLOCK; N is 1 if none was ever met, and 0 once one is met
+//	# watch: N                    the time in which the cluster has seen all departures, decimal
 //	# drains: {"K""V"…}           tags of the local member that outlast a restart
 //	# alive: "NAME" IP:PORT       a name that contains a newline, quoted as in Go
 //	# not-alive: "NAME"
@@ -53,6 +55,7 @@ const (
 	leftPrefix           = "# left: "
 	aboutPrefix          = "# about: "
 	knownAtPrefix        = "# known-at: "
+	watchPrefix          = "# watch: "
 	drainsPrefix         = "# drains: "
 	quotedAlivePrefix    = "# alive: "
 	quotedNotAlivePrefix = "# not-alive: "
@@ -175,11 +178,14 @@ func (s *State) applyComment(line []byte, intact bool) (reason string) {
 	if rest, ok := cut(line, aboutPrefix); ok {
 		return s.applyAbout(rest, intact)
 	}
-	if rest, ok := cut(line, drainsPrefix); ok && intact && len(rest) <= tagsBytesMax {
-		s.drains = string(rest)
+	if rest, ok := cut(line, drainsPrefix); ok {
+		return s.applyDrains(rest, intact)
 	}
 	if rest, ok := cut(line, knownAtPrefix); ok {
-		return setClock(&s.knownAt, rest, intact)
+		return s.applyKnownAt(rest, intact)
+	}
+	if rest, ok := cut(line, watchPrefix); ok {
+		return setClock(&s.watch, rest, intact)
 	}
 	if rest, ok := cut(line, quotedAlivePrefix); ok {
 		return applyMemberComment(rest, s.setAlive)

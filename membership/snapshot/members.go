@@ -137,7 +137,8 @@ func (s *State) put(name, addr []byte) (m *member, reason string) {
 			s.clearStatus(m) // the full state is about to set it
 		}
 		m.epoch = s.epoch
-		m.left, m.since = false, 0
+		m.left = false
+		m.since = 0
 		return m, ""
 	}
 	if len(name) > nameBytesMax {

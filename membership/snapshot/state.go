@@ -38,7 +38,8 @@ type State struct {
 	node    string // name of the local member, or empty
 	seeds   uint64 // see RecordSeeds
 	drains  string // see quoteTags
-	knownAt uint64 // see RecordKnownAt; 0 if it does not hold
+	watch   uint64 // see RecordWatch
+	knownAt knownAt
 	rejoin  bool
 	left    bool // the latest record is a leave
 	leaving bool // the running member has recorded its leave
@@ -95,19 +96,16 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 	case RecordKnownAt:
 		return s.recordKnownAt(dst, r.LTime)
 	case RecordDrains:
-		if text := quoteTags(r.About.Tags); text != cmp.Or(s.drains, "{}") {
-			s.drains = text
-			return append(dst, drainsPrefix+text+"\n"...)
+		return s.recordDrains(dst, r.About.Tags)
+	case RecordWatch:
+		if r.Hash != s.watch {
+			s.watch = r.Hash
+			return appendClock(dst, watchPrefix, r.Hash)
 		}
 	case RecordClock:
 		return s.recordClock(dst, &s.clock, clockPrefix, r)
 	case RecordEventClock:
-		latest := s.events.latest
-		dst = s.recordClock(dst, &latest, eventClockPrefix, r)
-		if latest != s.events.latest {
-			s.events.setLatest(latest)
-		}
-		return dst
+		return s.recordEventClock(dst, r)
 	case RecordQueryClock:
 		return s.recordClock(dst, &s.query, queryClockPrefix, r)
 	case RecordLeave:
@@ -142,15 +140,8 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 // The size grows with the state, or the snapshot of a large cluster would be compacted after each
 // line.
 func (s *State) CompactAbove(minimum int64) int64 {
-	return max(minimum, lineCostBytes*int64(s.alive+s.failed)+2*int64(s.tagBytes)+eventCostBytes*int64(len(s.events.list)))
-}
-
-func (s *State) recordKnownAt(dst []byte, at uint64) []byte {
-	if at == s.knownAt {
-		return dst
-	}
-	s.knownAt = at
-	return appendClock(dst, knownAtPrefix, at)
+	members := lineCostBytes*int64(s.alive+s.failed) + 2*int64(s.tagBytes)
+	return max(minimum, members+eventCostBytes*int64(len(s.events.list)))
 }
 
 // Len returns the number of alive and failed members.
@@ -220,6 +211,15 @@ func (s *State) recordClock(dst []byte, clock *uint64, prefix string, r Record) 
 	return appendClock(dst, prefix, r.LTime)
 }
 
+func (s *State) recordEventClock(dst []byte, r Record) []byte {
+	latest := s.events.latest
+	dst = s.recordClock(dst, &latest, eventClockPrefix, r)
+	if latest != s.events.latest {
+		s.events.setLatest(latest)
+	}
+	return dst
+}
+
 func (s *State) recordLeave(dst []byte) []byte {
 	if s.leaving {
 		return dst
@@ -262,22 +262,13 @@ func (s *State) Recovered() Recovered {
 			r.Failed = append(r.Failed, m.target())
 		}
 	}
-	if r.WasAlone = s.knownAt != 0; s.knownAt > 1 {
-		r.KnownAt = time.UnixMilli(int64(s.knownAt))
+	r.WasAlone = s.knownAt != knownAt{}
+	r.KnownClock = s.knownAt.clock
+	if s.knownAt.unixMs > neverKnown {
+		r.KnownAt = time.UnixMilli(int64(s.knownAt.unixMs))
 	}
-	parsed := make(map[string]map[string]string) // most members have the same tags
-	for _, m := range slices.Concat(alive, failed) {
-		if m.since == 0 && m.tags == "" {
-			continue
-		}
-		if r.About == nil {
-			r.About = make(map[string]About, s.Len())
-		}
-		if parsed[m.tags] == nil {
-			parsed[m.tags] = parseTags(m.tags)
-		}
-		r.About[m.name] = About{parsed[m.tags], m.since}
-	}
+	r.Watch = s.watch
+	r.About = aboutAll(slices.Concat(alive, failed))
 	return r
 }
 

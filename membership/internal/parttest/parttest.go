@@ -173,7 +173,7 @@ var recordNames = map[snapshot.RecordKind]string{
 	snapshot.RecordAlive: "alive", snapshot.RecordFailed: "failed", snapshot.RecordGone: "gone",
 	snapshot.RecordLeft: "left", snapshot.RecordAbout: "about", snapshot.RecordKnownAt: "known-at", snapshot.RecordClock: "clock",
 	snapshot.RecordEventClock: "event clock", snapshot.RecordQueryClock: "query clock", snapshot.RecordEvent: "event",
-	snapshot.RecordEventsBefore: "before",
+	snapshot.RecordEventsBefore: "before", snapshot.RecordWatch: "watch",
 }
 
 func (p *Parts) carryOut() {

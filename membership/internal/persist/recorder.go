@@ -19,8 +19,8 @@ import (
 // events, as in HashiCorp Serf.
 const persistInterval = 500 * time.Millisecond
 
-// tagsInterval is the minimum time between two records of changed tags. Some
-// clusters publish their load in a tag, and each agent would write all those changes to its disk.
+// tagsInterval is the minimum time between two records of changed tags. Some clusters publish their
+// load in a tag, and each agent would write all those changes to its disk.
 const tagsInterval = time.Minute
 
 // Recorder emits the records of the snapshot.
@@ -102,7 +102,7 @@ func (w *Recorder) RecordMember(now time.Time, change *eventbus.Change, clock la
 			w.recordTagsOf(m)
 		}
 	case eventbus.MemberFailed, eventbus.MemberLeave:
-		for _, r := range snapshot.Departure(m, knownTags(m), now) {
+		for _, r := range snapshot.Departure(m, snapshot.AboutMember(m, now)) {
 			w.Record(r)
 		}
 	case eventbus.MemberReap:
@@ -111,15 +111,9 @@ func (w *Recorder) RecordMember(now time.Time, change *eventbus.Change, clock la
 	w.RecordClock(clock)
 }
 
-func knownTags(m *eventbus.Member) map[string]string {
-	if m.Tags == nil {
-		return map[string]string{}
-	}
-	return m.Tags
-}
-
 func (w *Recorder) recordTagsOf(m *eventbus.Member) {
-	w.Record(snapshot.Record{Kind: snapshot.RecordAbout, Name: m.Name, About: &snapshot.About{Tags: knownTags(m)}})
+	about := snapshot.AboutMember(m, time.Time{})
+	w.Record(snapshot.Record{Kind: snapshot.RecordAbout, Name: m.Name, About: &about})
 }
 
 // RecordTags writes the tags that have changed. It must also be called before the member stops.

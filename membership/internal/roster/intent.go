@@ -57,7 +57,7 @@ func (t *Table) storeIntent(name string, i intent) (relay bool, err error) {
 	}
 	t.intents[name] = i
 	if !i.leave {
-		t.removals = t.removals.without(name)
+		t.removals.drop(name)
 	}
 	t.env.Stats.IntentStored++
 	return true, nil
@@ -69,7 +69,7 @@ func (t *Table) OnLeaveIntent(now int64, ltime uint64, name string, prune bool) 
 	t.notePruneSeen(now, name, ltime)
 	relay, err = t.applyLeaveIntent(now, intent{leave: true, ltime: ltime, at: now}, name, prune)
 	if relay && t.find(name) == nil {
-		t.removals = t.removals.with(name)
+		t.removals.add(name)
 	}
 	return relay, err
 }
@@ -97,8 +97,8 @@ func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (
 	if ltime <= t.ltime(r) {
 		// A late copy of an old leave must not affect a member that has joined again since.
 		t.env.Stats.LeaveStale++
-		if prune && t.prunes.takeOvertaken(name, ltime) {
-			t.noteRefutedPrune(now, r)
+		if prune {
+			t.noteStalePrune(now, r, ltime)
 		}
 		return false, nil
 	}
@@ -156,9 +156,12 @@ func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record)
 		t.setLeaveLTime(r, min(last, ltime-1))
 	}
 	t.setLTime(r, ltime, false)
-	if t.cancelPrune(r) && r.member.Status == eventbus.StatusLeaving {
+	wasPruned := t.cancelPrune(r)
+	if wasPruned && r.member.Status == eventbus.StatusLeaving {
 		t.noteRefutedPrune(now, r)
-	} else if r.member.Status == eventbus.StatusAlive && last != 0 && name != t.local {
+	}
+	if r.member.Status == eventbus.StatusAlive && last != 0 && name != t.local {
+		// The intent may refute a prune that has not arrived yet.
 		t.prunes.noteRenewal(r.member.Name, last)
 	}
 	if r.member.Status == eventbus.StatusLeaving {
@@ -212,7 +215,7 @@ func (t *Table) mergeLeft(now int64, ltime uint64, name string) error {
 	if !leaveIsKnown {
 		isNew, err := t.applyLeaveIntent(now, intent{leave: true, inferred: true, ltime: Later(ltime), at: now}, name, false)
 		if isNew && r == nil && !t.memory.isCurrent { // it has left while the local member was down
-			t.removals = t.removals.with(name)
+			t.removals.add(name)
 		}
 		return err
 	}
@@ -257,6 +260,11 @@ func (t *Table) ForgetLTimes() {
 		if t.ltime(r) >= t.clock.Time() {
 			t.setLTime(r, 0, false)
 			t.setLeaveLTime(r, 0)
+		}
+	}
+	for _, x := range t.rememberedList() {
+		if x.ltime >= t.clock.Time() {
+			x.ltime = 0
 		}
 	}
 	maps.DeleteFunc(t.intents, func(_ string, i intent) bool { return i.ltime >= t.clock.Time() })

@@ -18,93 +18,126 @@ import (
 // the snapshot, or from a peer: see handover.go. Each is failed or left, like a departed member of
 // the table, and the same intents and timeouts apply.
 //
-// They are outside the table, because memory is not news, and causes no event.
+// They are outside the table, because HashiCorp Serf neither lists them nor runs handlers for them.
 
-// memoryGrace is the least time after the start for which a failed member of the snapshot is
-// contacted. After a long power cut, all departures are old, and the hosts must still find each other.
-const memoryGrace = int64(time.Hour)
+// contactTimeMin is the least time after the start for which a failed member of the snapshot is
+// contacted. After a long power cut, all departures are old, and the hosts must still find each
+// other.
+const contactTimeMin = time.Hour
 
 // memory holds the remembered members.
 //
 // Invariant: no name is that of a member of the table.
 type memory struct {
-	byName    map[string]*remembered
-	byAddr    map[netip.AddrPort][]string // may have names that were removed since
-	sorted    []*remembered               // nil after an addition; may have removed ones
-	absent    *Absent                     // result of Table.Absent; nil after a change
-	records   []snapshot.Record           // not taken yet
-	version   uint64
-	failedSum uint64 // of those that are not private, as in tableSums
+	byName map[string]*remembered
+	// byAddr has the names that Displace may concern. Some may have been removed or have moved.
+	byAddr map[netip.AddrPort][]string
+	// sorted has the members by name. It is nil after an addition, and may have removed members.
+	sorted    []*remembered
+	absent    *Absent        // result of Table.Absent; nil after a change
+	changes   []memoryChange // not in the snapshot yet
+	version   uint64         // see Table.MemoryVersion
+	failedSum uint64         // of the members that are not private, as in tableSums
 
 	watch watch
-	asked uint64 // the last watch whose list this member has asked for
-	// isCurrent reports that a peer has been heard. Before that, all members of the snapshot are
-	// remembered, and none is known to be absent.
+	// hasAsked reports that a peer was asked for the list of the better watch askedFor. It is reset
+	// when a push/pull shows no better watch, or brings the list.
+	hasAsked bool
+	askedFor uint64
+	// isCurrent reports that a watch has begun in this run. Before that, all members of the snapshot
+	// are remembered, and none is known to be absent.
 	isCurrent bool
 }
 
 type remembered struct {
-	member  *eventbus.Member // without versions
-	hasTags bool             // its tags are known
-	since   int64            // when it departed; negative before the start
-	seen    int64            // when it was last known to be a member, or longAgo
-	ltime   uint64           // of the last intent
-	// isPresumed reports that nobody has seen it fail: it was alive in a snapshot, and is absent.
+	member *eventbus.Member // without versions
+	since  int64            // when it departed, or was first missed; negative before the start
+	seen   int64            // when it was last known to be a member, or longAgo
+	ltime  uint64           // of the last intent
+	// hasTags is false for a member from a snapshot without tags.
+	hasTags bool
+	// isPresumed reports that no member has seen it fail: it was alive in a snapshot, or a suspect.
 	isPresumed bool
 	// isPrivate reports that the cluster does not list it, but may only have forgotten it. It is
-	// in no view. It is still contacted, and blocks a change of the keys.
-	isPrivate  bool
-	isOwn      bool // it is from the local snapshot
-	isRecorded bool // the snapshot has since
+	// still contacted, and blocks a change of the keys.
+	isPrivate bool
+	// isOwn reports that the local snapshot had it at the start.
+	isOwn bool
+	// isRecorded reports that the snapshot has since, or is about to get it.
+	isRecorded bool
 }
 
-// recall fills the memory from the snapshot. A member that was alive counts as having failed at
-// the start.
+// memoryChange is a change for the snapshot: a new watch, or else a new state of a member.
+type memoryChange struct {
+	watch  uint64
+	member remembered
+	isGone bool
+}
+
+// recall fills the memory from the snapshot.
 func (t *Table) recall(r *snapshot.Recovered) {
-	if len(r.Alive) > 0 && !r.KnownAt.IsZero() {
-		t.memory.watch.before = min(t.env.At(r.KnownAt), 0)
+	o := originOf(r, t.env)
+	t.memory.watch.origin = o
+	for _, target := range r.Alive {
+		// If this snapshot decides, the member counts as failed since the start.
+		t.recallMember(r, target, eventbus.StatusFailed, remembered{seen: o.at, isPresumed: true})
 	}
-	start := t.env.Time(0).Unix()
-	add := func(targets []snapshot.JoinTarget, like remembered, status eventbus.Status) {
-		for _, target := range targets {
-			// The snapshot lists the local member, too, possibly under a former name.
-			isLocal := target.Name == t.local || swim.SameAddr(target.Addr, t.env.Addr())
-			if isLocal || !target.Addr.IsValid() || t.memory.byName[target.Name] != nil {
-				continue
-			}
-			x, about := like, r.About[target.Name]
-			x.member = &eventbus.Member{Name: target.Name, Addr: env.Unmap(target.Addr), Status: status}
-			x.hasTags = about.Tags != nil
-			if len(about.Tags) > 0 {
-				x.member.Tags = about.Tags
-			}
-			if about.Since > 0 && about.Since <= start { // otherwise it is unknown, or a clock is wrong
-				x.since = (about.Since - start) * int64(time.Second)
-				x.seen, x.isRecorded = x.since, true
-			}
-			x.isOwn, x.isPrivate = true, target.Name == "" || t.hasExpired(0, &x)
-			t.remember(&x)
-		}
+	for _, target := range r.Failed {
+		t.recallMember(r, target, eventbus.StatusFailed, remembered{seen: longAgo})
 	}
-	add(r.Alive, remembered{seen: t.memory.watch.before, isPresumed: true}, eventbus.StatusFailed)
-	add(r.Failed, remembered{seen: longAgo}, eventbus.StatusFailed)
-	add(r.Gone, remembered{seen: longAgo, ltime: r.Clock}, eventbus.StatusLeft)
+	for _, target := range r.Gone {
+		t.recallMember(r, target, eventbus.StatusLeft, remembered{seen: longAgo, ltime: r.Clock})
+	}
+}
+
+// recallMember completes x from the snapshot, and remembers it.
+func (t *Table) recallMember(
+	r *snapshot.Recovered, target snapshot.JoinTarget, status eventbus.Status, x remembered,
+) {
+	// The snapshot lists the local member, too, possibly under a former name.
+	isLocal := target.Name == t.local || swim.SameAddr(target.Addr, t.env.Addr())
+	if isLocal || !target.Addr.IsValid() || t.memory.byName[target.Name] != nil {
+		return
+	}
+	about := r.About[target.Name]
+	x.member = &eventbus.Member{Name: target.Name, Addr: env.Unmap(target.Addr), Status: status}
+	x.hasTags = about.Tags != nil
+	if len(about.Tags) > 0 {
+		x.member.Tags = about.Tags
+	}
+	// If the clock was set back, at least the time until the last write has passed.
+	nowUnix := max(t.env.Time(0).Unix(), r.KnownAt.Unix())
+	if about.Since > 0 && about.Since <= nowUnix {
+		ageSeconds := min(nowUnix-about.Since, ageMax/int64(time.Second))
+		x.since = -ageSeconds * int64(time.Second)
+		x.seen = x.since
+		x.isRecorded = true
+	}
+	x.isOwn = true
+	x.isPrivate = target.Name == "" || t.hasExpired(0, &x)
+	t.remember(&x)
 }
 
 // remember adds x, or replaces the member of that name.
 func (t *Table) remember(x *remembered) {
 	m := &t.memory
-	t.unremember(x.member.Name)
+	name, addr := x.member.Name, x.member.Addr
+	t.unremember(name)
 	if m.byName == nil {
-		m.byName, m.byAddr = make(map[string]*remembered), make(map[netip.AddrPort][]string)
+		m.byName = make(map[string]*remembered)
+		m.byAddr = make(map[netip.AddrPort][]string)
 	}
-	m.byName[x.member.Name], m.sorted = x, nil
-	if x.isOwn || x.isPresumed {
-		m.byAddr[x.member.Addr] = append(m.byAddr[x.member.Addr], x.member.Name)
+	m.byName[name] = x
+	m.sorted = nil
+	if (x.isOwn || x.isPresumed) && !slices.Contains(m.byAddr[addr], name) {
+		m.byAddr[addr] = append(m.byAddr[addr], name)
 	}
-	t.countMemory(x, 1)
+	m.failedSum += x.failedSum()
+	t.noteMemoryChange()
 }
 
+// unremember removes the named member from the memory, and returns it. It returns nil if there is
+// none.
 func (t *Table) unremember(name string) *remembered {
 	m := &t.memory
 	x := m.byName[name]
@@ -112,44 +145,67 @@ func (t *Table) unremember(name string) *remembered {
 		return nil
 	}
 	delete(m.byName, name)
-	t.countMemory(x, -1)
-	if len(m.byName) == 0 {
-		m.byName, m.byAddr, m.sorted = nil, nil, nil
+	m.failedSum -= x.failedSum()
+	t.noteMemoryChange()
+	if len(m.byName) == 0 { // maps do not shrink, and most runs remember nothing after the join
+		m.byName = nil
+		m.byAddr = nil
+		m.sorted = nil
 	}
 	return x
 }
 
-// countMemory adds x to what is derived from the memory. With sign −1, it removes x.
-func (t *Table) countMemory(x *remembered, sign int) {
-	if x.member.Status == eventbus.StatusFailed && !x.isPrivate {
-		t.memory.failedSum += uint64(sign) * broadcast.Mix(broadcast.Hash(x.member.Name))
+// failedSum returns the share of x in memory.failedSum.
+func (x *remembered) failedSum() uint64 {
+	if x.member.Status != eventbus.StatusFailed || x.isPrivate {
+		return 0
 	}
+	return broadcast.Mix(broadcast.Hash(x.member.Name))
+}
+
+// noteMemoryChange discards what is derived from the remembered members.
+func (t *Table) noteMemoryChange() {
 	t.memory.absent = nil
-	t.statuses = nil
 	t.memory.version++
+	t.statuses = nil
 	t.generation++
 }
 
 func (t *Table) setPrivate(x *remembered, isPrivate bool) {
-	if x.isPrivate != isPrivate {
-		t.countMemory(x, -1)
-		x.isPrivate = isPrivate
-		t.countMemory(x, 1)
+	if x.isPrivate == isPrivate {
+		return
 	}
+	t.memory.failedSum -= x.failedSum()
+	x.isPrivate = isPrivate
+	t.memory.failedSum += x.failedSum()
+	t.noteMemoryChange()
 }
 
-// meet replaces the memory of m with m.
+// withStatus returns a copy of m with another status. Views may still have m.
+func withStatus(m *eventbus.Member, status eventbus.Status) *eventbus.Member {
+	changed := *m
+	changed.Status = status
+	return &changed
+}
+
+// meet is called when m is added to the table. It replaces the memory of m.
 func (t *Table) meet(m *eventbus.Member) {
 	t.unremember(m.Name)
 	for _, name := range t.memory.byAddr[m.Addr] {
-		t.Displace(name)
+		if x := t.memory.byName[name]; x != nil && x.member.Addr == m.Addr {
+			t.Displace(name)
+		}
 	}
 }
 
 // Displace notes that another agent has the address of a remembered member. Unless the cluster has
-// seen that member fail, it is forgotten: its host has a new name, or is gone.
+// seen that member fail, it is forgotten: its host has a new name, or no longer exists.
 func (t *Table) Displace(name string) {
-	if x := t.memory.byName[name]; t.IsLost(name) && (x.isPresumed || x.isPrivate || x.seen == longAgo) {
+	if !t.IsLost(name) {
+		return
+	}
+	x := t.memory.byName[name]
+	if x.isPresumed || x.isPrivate || x.seen == longAgo {
 		t.forget(name)
 	}
 }
@@ -157,32 +213,37 @@ func (t *Table) Displace(name string) {
 // forget removes a remembered member, also from the snapshot.
 func (t *Table) forget(name string) {
 	if x := t.unremember(name); x != nil {
-		t.memory.records = append(t.memory.records, snapshot.Record{Kind: snapshot.RecordGone, Name: x.member.Name})
+		t.memory.changes = append(t.memory.changes, memoryChange{member: *x, isGone: true})
 	}
 }
 
-// correctMemory applies an intent about a member that is not in the table. After a join intent the
-// member counts as failed, because it has returned and may have crashed since.
+// correctMemory applies an intent about a member that is not in the table.
 func (t *Table) correctMemory(now int64, name string, i intent, prune bool) {
-	x, status := t.memory.byName[name], eventbus.StatusFailed
-	if i.leave {
-		status = eventbus.StatusLeft
-	}
-	switch {
-	case x == nil || i.ltime < x.ltime || (i.ltime == x.ltime && !prune):
+	x := t.memory.byName[name]
+	if x == nil || i.ltime < x.ltime {
 		return
-	case prune:
+	}
+	if prune {
 		t.prunes.remember(x.member.Name, donePrune{i.ltime, now + pruneRepeatInterval})
 		t.forget(name)
 		return
 	}
+	if i.ltime == x.ltime {
+		return
+	}
 	x.ltime = i.ltime
+	// After a join intent the member has returned, and may have crashed since.
+	status := eventbus.StatusFailed
+	if i.leave {
+		status = eventbus.StatusLeft
+	}
 	if x.member.Status == status {
 		return
 	}
-	t.countMemory(x, -1)
-	x.member = &eventbus.Member{Name: x.member.Name, Addr: x.member.Addr, Tags: x.member.Tags, Status: status}
-	t.countMemory(x, 1)
+	t.memory.failedSum -= x.failedSum()
+	x.member = withStatus(x.member, status)
+	t.memory.failedSum += x.failedSum()
+	t.noteMemoryChange()
 	t.recordMemory(x)
 }
 
@@ -193,17 +254,22 @@ func (t *Table) hasExpired(now int64, x *remembered) bool {
 	return now-x.since > int64(t.cfg.ReconnectTimeout)
 }
 
-// reapMemory forgets the members that departed too long ago. A lone member still contacts them,
-// because they may be its only way back into the cluster.
+// reapMemory forgets the members that departed too long ago.
 func (t *Table) reapMemory(now int64) {
+	isAlone := !t.OthersAlive(true)
+	isEarly := now < int64(min(contactTimeMin, t.cfg.ReconnectTimeout))
 	for _, x := range t.rememberedList() {
-		isAlone, isEarly := !t.OthersAlive(true), now < min(memoryGrace, int64(t.cfg.ReconnectTimeout))
-		switch isExpired := t.hasExpired(now, x); {
-		case isExpired && x.isOwn && t.IsLost(x.member.Name) && (isAlone || isEarly):
+		isExpired := t.hasExpired(now, x)
+		isContacted := x.isOwn && x.member.Status == eventbus.StatusFailed
+		switch {
+		case isExpired && isContacted && (isAlone || isEarly):
+			// It may be the only way back into the cluster.
 			t.setPrivate(x, true)
 		case isExpired:
 			t.forget(x.member.Name)
-		case !x.isRecorded && !isAlone: // or an agent that restarts each night would never forget
+		case !x.isRecorded && !isAlone:
+			// Without the time in its snapshot, an agent that restarts each night would never
+			// forget the member.
 			t.recordMemory(x)
 		}
 	}
@@ -211,27 +277,47 @@ func (t *Table) reapMemory(now int64) {
 
 func (t *Table) recordMemory(x *remembered) {
 	x.isRecorded = true
-	tags := x.member.Tags
-	if x.hasTags && tags == nil {
-		tags = map[string]string{}
-	}
-	t.memory.records = append(t.memory.records, snapshot.Departure(x.member, tags, t.env.Time(x.since))...)
+	t.memory.changes = append(t.memory.changes, memoryChange{member: *x})
 }
 
 // rememberedList returns all remembered members sorted by name. It is valid until the next call.
 func (t *Table) rememberedList() []*remembered {
 	m := &t.memory
-	if m.sorted == nil {
-		m.sorted = slices.SortedFunc(maps.Values(m.byName), func(a, b *remembered) int { return cmp.Compare(a.member.Name, b.member.Name) })
-	} else if len(m.sorted) > len(m.byName) {
-		m.sorted = slices.DeleteFunc(m.sorted, func(x *remembered) bool { return m.byName[x.member.Name] == nil })
+	switch {
+	case len(m.byName) == 0:
+		return nil
+	case m.sorted == nil:
+		m.sorted = slices.SortedFunc(maps.Values(m.byName), func(a, b *remembered) int {
+			return cmp.Compare(a.member.Name, b.member.Name)
+		})
+	case len(m.sorted) > len(m.byName):
+		m.sorted = slices.DeleteFunc(m.sorted, func(x *remembered) bool {
+			return m.byName[x.member.Name] == nil
+		})
 	}
 	return m.sorted
 }
 
 // TakeRecords returns the records for the snapshot that no member event implies.
-func (t *Table) TakeRecords() []snapshot.Record {
-	records := t.memory.records
-	t.memory.records = nil
+func (t *Table) TakeRecords(now time.Time) (records []snapshot.Record) {
+	for _, c := range t.memory.changes {
+		m := c.member.member
+		switch {
+		case c.watch != 0:
+			records = append(records, snapshot.Record{Kind: snapshot.RecordWatch, Hash: c.watch})
+		case c.isGone:
+			records = append(records, snapshot.Record{Kind: snapshot.RecordGone, Name: m.Name})
+		default:
+			// The time is counted back from now, because a host without a battery for its clock
+			// learns the date only after the start.
+			age := time.Duration(t.env.At(now) - c.member.since)
+			about := snapshot.AboutMember(m, now.Add(-age))
+			if !c.member.hasTags {
+				about.Tags = nil
+			}
+			records = append(records, snapshot.Departure(m, about)...)
+		}
+	}
+	t.memory.changes = nil
 	return records
 }

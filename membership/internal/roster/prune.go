@@ -27,7 +27,9 @@ type prunes struct {
 	deadlines map[uint32]int64 // of pending prunes, by member number
 	queue     []pendingPrune   // earliest first; obsolete if deadlines differs
 	done      map[string]donePrune
-	refuted   map[string]int64 // until when a departure completes the prune that the member has refuted
+	// refuted has, by name, until when a departure completes the prune that the member has refuted.
+	// Each name is that of a present member.
+	refuted map[string]int64
 	// renewals are the latest join intents of members that were alive and had sent one before. Each
 	// may be a refutation that has overtaken its prune.
 	renewals []renewal
@@ -42,13 +44,18 @@ type renewal struct {
 const renewalsMax = 64
 
 func (p *prunes) noteRenewal(name string, after uint64) {
-	p.renewals = append(p.renewals[max(len(p.renewals)+1-renewalsMax, 0):], renewal{name, after})
+	if len(p.renewals) == renewalsMax {
+		p.renewals = p.renewals[1:]
+	}
+	p.renewals = append(p.renewals, renewal{name, after})
 }
 
 // takeOvertaken reports whether a stale prune is new here, and concerns the present run of a member.
 func (p *prunes) takeOvertaken(name string, ltime uint64) bool {
 	n := len(p.renewals)
-	p.renewals = slices.DeleteFunc(p.renewals, func(r renewal) bool { return r.name == name && r.after < ltime })
+	p.renewals = slices.DeleteFunc(p.renewals, func(r renewal) bool {
+		return r.name == name && r.after < ltime
+	})
 	return len(p.renewals) < n
 }
 
@@ -127,6 +134,9 @@ func (t *Table) prune(now int64, r *record) {
 		at := now + int64(t.cfg.LeaveTimeMax)
 		t.prunes.deadlines[r.id] = at
 		t.prunes.queue = append(t.prunes.queue, pendingPrune{at, r.id})
+		// A host that was locked out is leaving until its failure is detected. Server lists must not
+		// take it for an agent that restarts.
+		t.removals.add(r.member.Name)
 	}
 }
 
@@ -136,6 +146,22 @@ func (t *Table) noteRefutedPrune(now int64, r *record) {
 		t.prunes.refuted = make(map[string]int64)
 	}
 	t.prunes.refuted[r.member.Name] = now + refutedPruneTime
+}
+
+// noteStalePrune handles a prune that is older than the last intent about r.
+//
+// Gossip has no order, so the refutation may have overtaken the prune. Without this, the member
+// would stay failed here when it stops, although all other members remove it.
+func (t *Table) noteStalePrune(now int64, r *record, ltime uint64) {
+	wasOvertaken := t.prunes.takeOvertaken(r.member.Name, ltime)
+	if wasOvertaken {
+		t.noteRefutedPrune(now, r)
+	}
+}
+
+// isBeingPruned reports whether r is removed once it has departed.
+func (t *Table) isBeingPruned(now int64, r *record) bool {
+	return t.prunes.isPending(r.id) || now < t.prunes.refuted[r.member.Name]
 }
 
 // takeRefutedPrune reports whether a departure of r now completes a prune.
@@ -150,6 +176,7 @@ func (t *Table) cancelPrune(r *record) bool {
 	cancelled := t.prunes.cancel(r.id)
 	if cancelled {
 		t.env.Stats.PruneCancelled++
+		t.removals.drop(r.member.Name)
 	}
 	return cancelled
 }
@@ -175,6 +202,7 @@ func (t *Table) firePrunes(now int64, isAlive func(name string) bool) {
 // repeat the prune for that peer.
 func (t *Table) removePruned(now int64, r *record) {
 	t.prunes.remember(r.member.Name, donePrune{t.ltime(r), now + pruneRepeatInterval})
+	t.removals.add(r.member.Name)
 	t.remove(r, true)
 }
 

@@ -12,12 +12,12 @@ const removalsMax = 4096
 // removalNameBytesMax limits their memory, because an intent can name anything.
 const removalNameBytesMax = 1024
 
-// Removals are the names of the latest members that a leave intent has concerned without leaving
-// them in the table: they were pruned immediately, or they were unknown. No view shows such a
-// leave. A member that returns loses its entry, which would otherwise apply to its next absence.
+// Removals are the names of the latest members whose removal no view shows: they are pruned, or a
+// leave intent has named them while they were not in the table. A member that returns loses its
+// entry, which would otherwise apply to its next absence.
 //
-// A restarted agent does not know the members that had failed before, but its clients do. They must
-// be able to tell a member that an operator has removed from one that is only cut off.
+// A client may know a member that its restarted agent does not. It must be able to tell a member
+// that an operator has removed from one that is only cut off.
 //
 // A Removals is immutable, and nil has no names.
 type Removals struct {
@@ -41,29 +41,44 @@ func (r *Removals) Names() []string {
 	return slices.Clip(r.names)
 }
 
-// with returns the successor of r, which has name. It only appends to the array that they share.
-func (r *Removals) with(name string) *Removals {
-	if r == nil {
-		r = new(Removals)
-	}
-	if len(name) > removalNameBytesMax || slices.Contains(r.names, name) {
-		return r
-	}
-	kept := r.names[max(len(r.names)+1-removalsMax, 0):]
-	return &Removals{r.count + 1, append(kept, strings.Clone(name))}
+// removalLog changes the current Removals.
+//
+// Invariant: has contains exactly the names of current. A search of the list for each name would
+// take a tenth of a second when thousands of members are removed.
+type removalLog struct {
+	current *Removals
+	has     map[string]bool
 }
 
-// without returns the successor of r, which lacks name.
-func (r *Removals) without(name string) *Removals {
-	if r == nil {
-		return nil
+// add adds name. It only appends to the array that the earlier Removals share.
+func (l *removalLog) add(name string) {
+	if len(name) > removalNameBytesMax || l.has[name] {
+		return
 	}
-	i := slices.Index(r.names, name)
-	if i < 0 {
-		return r
+	if l.current == nil {
+		l.current = new(Removals)
+		l.has = make(map[string]bool)
 	}
-	return &Removals{r.count + 1, slices.Concat(r.names[:i], r.names[i+1:])}
+	names := l.current.names
+	if len(names) == removalsMax {
+		delete(l.has, names[0])
+		names = names[1:]
+	}
+	name = strings.Clone(name)
+	l.has[name] = true
+	l.current = &Removals{l.current.count + 1, append(names, name)}
+}
+
+// drop removes name.
+func (l *removalLog) drop(name string) {
+	if !l.has[name] {
+		return
+	}
+	delete(l.has, name)
+	names := l.current.names
+	i := slices.Index(names, name)
+	l.current = &Removals{l.current.count + 1, slices.Concat(names[:i], names[i+1:])}
 }
 
 // Removals returns the current removals.
-func (t *Table) Removals() *Removals { return t.removals }
+func (t *Table) Removals() *Removals { return t.removals.current }

@@ -18,16 +18,19 @@ func TestOnlyALeaveThatNoViewShowsIsARemoval(t *testing.T) {
 	for i, name := range []string{"a", "left", "pruned", "pruned", "unknown", "returned"} {
 		m.table.OnLeaveIntent(1, uint64(20+i), name, name == "pruned")
 	}
-	testutil.WantList(t, "names", m.table.Removals().Names(), "pruned", "unknown")
-	testutil.Want(t, "count", m.table.Removals().Count(), 2)
+	testutil.WantList(t, "names", m.table.Removals().Names(), "a", "pruned", "unknown")
+	testutil.Want(t, "count", m.table.Removals().Count(), 3)
 }
 
 func TestRemovalsAreLimitedAndImmutable(t *testing.T) {
-	var r *Removals
+	var log removalLog
 	for i := range removalsMax {
-		r = r.with(fmt.Sprint(i))
+		log.add(fmt.Sprint(i))
 	}
-	next := r.with("new")
+	r := log.current
+	log.add("new")
+	next := log.current
+	testutil.Want(t, "indexed names", len(log.has), removalsMax)
 	testutil.Want(t, "count", next.Count(), removalsMax+1)
 	testutil.Want(t, "names", len(next.Names()), removalsMax)
 	testutil.Want(t, "oldest", next.Names()[0], "1")
@@ -44,7 +47,14 @@ func TestMemberThatReturnsIsNoLongerRemoved(t *testing.T) {
 	m.join("joins")
 	m.table.OnJoinIntent(2, 21, "announces")
 	m.table.OnJoinIntent(2, 19, "is announced late")
-	testutil.WantList(t, "names", m.table.Removals().Names(), "is announced late")
+	testutil.WantList(t, "names", m.table.Removals().Names(), "a", "is announced late")
 	testutil.Want(t, "count", m.table.Removals().Count(), before.Count()+2)
-	testutil.WantList(t, "earlier names", before.Names(), "joins", "announces", "is announced late")
+	testutil.WantList(t, "earlier names", before.Names(), "a", "joins", "announces", "is announced late")
+}
+
+func TestRefutedPruneIsNotARemoval(t *testing.T) {
+	m := leavingToBePruned(t)
+	testutil.WantList(t, "while it is pending", m.table.Removals().Names(), "a")
+	m.table.OnJoinIntent(1, 50, "a")
+	testutil.WantList(t, "after the refutation", m.table.Removals().Names())
 }

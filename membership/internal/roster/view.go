@@ -143,7 +143,10 @@ func (t *Table) LTime(name string) uint64 { return t.ltime(t.find(name)) }
 // Sums returns hashes of the last intents of the alive and leaving members, and of the failed ones.
 // Those include the remembered ones and the watch, so that push/pulls follow if a peer knows better.
 func (t *Table) Sums() (intents uint64, failed uint32) {
-	sum := t.sums.failed + t.memory.watch.id + t.memory.asked
+	sum := t.sums.failed + t.memory.watch.id
+	if t.memory.hasAsked {
+		sum++ // the list may never arrive, so the sum must differ from that of any watch
+	}
 	if t.memory.isCurrent {
 		sum += t.memory.failedSum
 	}

@@ -1,0 +1,178 @@
+package roster
+
+import (
+	"math"
+	"time"
+
+	"serf/broadcast"
+	"serf/membership/internal/env"
+	"serf/membership/snapshot"
+)
+
+// This file decides which of two members knows the departed members better. Wall clocks can be
+// wrong, so members exchange only ages, and prefer Lamport times to those.
+
+const (
+	// longAgo stands for a time that is not known. It is before all other times.
+	longAgo = math.MinInt64 / 4
+	// ageMax limits the ages that peers and snapshots report, so that sums cannot overflow.
+	ageMax = int64(50 * 365 * 24 * time.Hour)
+	// watchSlack covers the delays of transfers and writes, and the whole seconds of the snapshot.
+	watchSlack = int64(2 * time.Second)
+	// bootTime is how long after a power cut a newer snapshot can still replace the cluster's list.
+	bootTime = int64(10 * time.Minute)
+	// nearlyEqual is the difference of ages below which the numbers of two watches decide.
+	nearlyEqual = int64(time.Minute)
+)
+
+// watch is an uninterrupted time during which members have seen all departures and removals. It
+// begins when two members first meet. A member that joins continues it, so it outlasts rolling
+// restarts.
+//
+// Invariant: id is 0 exactly if since is env.Never. The member is then alone, or was suspended.
+type watch struct {
+	id     uint64 // later watches have greater ones, if the clocks are right
+	since  int64  // when it began
+	origin origin
+}
+
+// origin describes the list with which a watch has begun, or would begin: that of a snapshot, or of
+// a running member whose watch was interrupted.
+type origin struct {
+	at    int64  // until when the list was current; longAgo if there was no list
+	ltime uint64 // the member clock at that time, or stillRunning
+	watch uint64 // id of the watch that had kept the list, or 0
+}
+
+// stillRunning is the Lamport time of a list that is newer than any snapshot.
+const stillRunning = math.MaxUint64
+
+var noOrigin = origin{at: longAgo}
+
+func (w watch) hasBegun() bool { return w.id != 0 }
+
+// isSame reports whether two members continue one watch.
+func (w watch) isSame(other watch) bool { return w.hasBegun() && w.id == other.id }
+
+// continues reports whether w has kept the list of o.
+func (w watch) continues(o origin) bool { return w.hasBegun() && w.id == o.watch }
+
+// isNew reports whether hosts may still be booting after the power cut that preceded w.
+func (w watch) isNew(now int64) bool { return w.since > now-bootTime }
+
+// covers reports whether w has known all members at the given time.
+func (w watch) covers(at int64) bool {
+	if at == longAgo {
+		return false
+	}
+	return at <= w.origin.at+watchSlack || at+watchSlack >= w.since
+}
+
+// beats reports whether the list of w is at least as good as that of other. The older watch wins,
+// unless the younger one has a newer snapshot.
+func (w watch) beats(other watch, now int64) bool {
+	if w.isOlder(other) {
+		return !w.lacks(other.origin, now)
+	}
+	return other.lacks(w.origin, now)
+}
+
+// isOlder reports whether w began no later than other.
+func (w watch) isOlder(other watch) bool {
+	difference := max(w.since, other.since) - min(w.since, other.since)
+	if w.hasBegun() && other.hasBegun() && difference < nearlyEqual {
+		// Each transfer changes an age a little, so two members could each take their own watch for
+		// the older one.
+		return w.id < other.id
+	}
+	return w.since <= other.since
+}
+
+// lacks reports whether o is a newer snapshot than the one with which w began.
+//
+// After a power cut, an old laptop may boot first. The snapshot of a server that boots a minute
+// later must replace its list.
+func (w watch) lacks(o origin, now int64) bool {
+	switch {
+	case o.at == longAgo || !w.isNew(now):
+		return false
+	case w.continues(o) || o.at+watchSlack >= w.since:
+		// The snapshot was written during w, so its agent has only restarted.
+		return false
+	case w.origin.at == longAgo:
+		return true
+	case o.ltime != w.origin.ltime:
+		// Each join, leave and prune advances the member clock. Unlike the age of the file, that
+		// holds on a host without a battery for its clock, and for a file that was copied.
+		return o.ltime > w.origin.ltime
+	}
+	return o.at > w.origin.at+watchSlack
+}
+
+// originOf returns the origin of a snapshot.
+func originOf(r *snapshot.Recovered, e *env.Env) origin {
+	if len(r.Alive) == 0 || r.KnownAt.IsZero() {
+		return noOrigin
+	}
+	o := origin{at: max(e.At(r.KnownAt), -ageMax), ltime: r.Clock, watch: r.Watch}
+	if r.WasAlone {
+		// A laptop that starts and stops offline advances its clock without learning anything.
+		o.ltime = r.KnownClock
+	}
+	if o.at > watchSlack {
+		// The clock was set back, so the snapshot may have any age.
+		o.at = -ageMax
+	}
+	o.at = min(o.at, 0)
+	return o
+}
+
+// ownWatch returns the local watch.
+func (t *Table) ownWatch(now int64) watch {
+	w := t.memory.watch
+	if !w.hasBegun() && t.memory.isCurrent {
+		// A member that has lost its peers still knows what it has known.
+		w.origin.at = now
+		w.origin.ltime = stillRunning
+	}
+	return w
+}
+
+// keepWatch continues w, or begins it. The remembered members are in the view from now on.
+func (t *Table) keepWatch(now int64, w watch) {
+	m := &t.memory
+	m.hasAsked = false
+	if m.watch.isSame(w) {
+		return
+	}
+	if !w.hasBegun() {
+		// The name tells apart watches that begin in the same millisecond. The last bit excludes 0.
+		w.id = uint64(t.env.Time(now).UnixMilli())<<16 | broadcast.Hash(t.local)&0xffff | 1
+		w.since = now
+	}
+	m.watch = w
+	m.isCurrent = true
+	m.changes = append(m.changes, memoryChange{watch: w.id})
+	t.generation++
+	if len(m.byName) > 0 {
+		t.noteMemoryChange()
+	}
+}
+
+// InterruptWatch is called when the local member is alone or was suspended, and may miss departures.
+func (t *Table) InterruptWatch() {
+	m := &t.memory
+	m.hasAsked = false
+	if m.watch.hasBegun() {
+		m.watch = watch{since: env.Never, origin: origin{watch: m.watch.id}}
+		t.generation++
+	}
+}
+
+// WatchedSince returns when the watch began, or the zero time if there is none.
+func (t *Table) WatchedSince() time.Time {
+	if !t.memory.watch.hasBegun() {
+		return time.Time{}
+	}
+	return t.env.Time(t.memory.watch.since)
+}
