@@ -20,6 +20,8 @@ type About struct {
 	Tags map[string]string
 	// Since is the Unix time from which the member counts as departed, or 0 if that is not known.
 	Since int64
+	// IsPrivate reports that the cluster does not list the member, although the writer still has it.
+	IsPrivate bool
 }
 
 // AboutMember describes m, whose tags are known. departed is zero unless m has failed or left.
@@ -33,6 +35,16 @@ func AboutMember(m *eventbus.Member, departed time.Time) About {
 	}
 	return about
 }
+
+// description is the form of About in a State.
+type description struct {
+	since     int64
+	tags      string // see quoteTags
+	isPrivate bool
+}
+
+// privateMark precedes the name of a private member in its line.
+const privateMark = "private "
 
 // tagsBytesMax limits the quoted tags of a member, so that its line fits one checksum.
 const tagsBytesMax = 3 << 10
@@ -80,11 +92,15 @@ func cutQuoted(text string) (value, rest string, ok bool) {
 }
 
 func appendAbout(dst []byte, m *member) []byte {
-	if m.since == 0 && m.tags == "" {
+	if m.description == (description{}) {
 		return dst
 	}
 	dst = strconv.AppendInt(append(dst, aboutPrefix...), m.since, 10)
-	dst = strconv.AppendQuote(append(dst, ' '), m.name)
+	dst = append(dst, ' ')
+	if m.isPrivate {
+		dst = append(dst, privateMark...)
+	}
+	dst = strconv.AppendQuote(dst, m.name)
 	return append(append(dst, m.tags...), '\n')
 }
 
@@ -93,30 +109,30 @@ func appendAbout(dst []byte, m *member) []byte {
 func (s *State) applyAbout(rest []byte, intact bool) (reason string) {
 	digits, text, _ := strings.Cut(string(rest), " ")
 	since, err := strconv.ParseInt(digits, 10, 64)
+	text, isPrivate := strings.CutPrefix(text, privateMark)
 	name, tags, ok := cutQuoted(text)
 	if err != nil || !ok || !intact || len(tags) > tagsBytesMax {
 		return numberReason(err == nil && ok)
 	}
 	if m := s.find(name); m != nil {
-		s.setAbout(m, since, tags)
+		s.describe(m, description{since: since, tags: tags, isPrivate: isPrivate})
 	}
 	return ""
 }
 
 func (s *State) recordAbout(dst []byte, name string, about About) []byte {
 	m := s.find(name)
-	tags := quoteTags(about.Tags)
-	if m == nil || s.leaving || (m.since == about.Since && m.tags == tags) {
+	d := description{since: about.Since, tags: quoteTags(about.Tags), isPrivate: about.IsPrivate}
+	if m == nil || s.leaving || m.description == d {
 		return dst
 	}
-	s.setAbout(m, about.Since, tags)
+	s.describe(m, d)
 	return appendAbout(dst, m)
 }
 
-func (s *State) setAbout(m *member, since int64, tags string) {
-	s.tagBytes += len(tags) - len(m.tags)
-	m.since = since
-	m.tags = tags
+func (s *State) describe(m *member, d description) {
+	s.tagBytes += len(d.tags) - len(m.tags)
+	m.description = d
 }
 
 // recordLeft first removes the member for other readers, which must not contact it.
@@ -149,7 +165,7 @@ func aboutAll(members []*member) map[string]About {
 	var all map[string]About
 	parsed := make(map[string]map[string]string) // most members have the same tags
 	for _, m := range members {
-		if m.since == 0 && m.tags == "" {
+		if m.description == (description{}) {
 			continue
 		}
 		if all == nil {
@@ -158,7 +174,7 @@ func aboutAll(members []*member) map[string]About {
 		if parsed[m.tags] == nil {
 			parsed[m.tags] = parseTags(m.tags)
 		}
-		all[m.name] = About{Tags: parsed[m.tags], Since: m.since}
+		all[m.name] = About{Tags: parsed[m.tags], Since: m.since, IsPrivate: m.isPrivate}
 	}
 	return all
 }

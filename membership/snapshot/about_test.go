@@ -16,7 +16,7 @@ func TestDepartedMembersKeepTheirTags(t *testing.T) {
 	var file []byte
 	for name, status := range map[string]eventbus.Status{"f": eventbus.StatusFailed, "l\n": eventbus.StatusLeft} {
 		file = s.AppendRecord(file, Record{Kind: RecordAlive, Name: name, Addr: addr})
-		for _, r := range Departure(&eventbus.Member{Name: name, Addr: addr, Status: status}, About{tags, 77}) {
+		for _, r := range Departure(&eventbus.Member{Name: name, Addr: addr, Status: status}, About{tags, 77, name == "f"}) {
 			file = s.AppendRecord(file, r)
 		}
 	}
@@ -29,7 +29,7 @@ func TestDepartedMembersKeepTheirTags(t *testing.T) {
 	want := Recovered{
 		Failed: []JoinTarget{{"f", addr}}, Gone: []JoinTarget{{"l\n", addr}}, KnownAt: time.UnixMilli(3), WasAlone: true, Drains: tags,
 		Clock: 6, KnownClock: 5, Watch: 9,
-		About: map[string]About{"f": {tags, 77}, "l\n": {tags, 77}},
+		About: map[string]About{"f": {tags, 77, true}, "l\n": {tags, 77, false}},
 	}
 	image := s.Image()
 	for form, content := range map[string][]byte{"log": file, "compacted": image.AppendCompacted(nil), "state": image.AppendState(file)} {
@@ -42,7 +42,7 @@ func TestDepartedMembersKeepTheirTags(t *testing.T) {
 
 // An older program skips the new comments, and appends its own lines after them.
 func TestOlderLinesOverrideComments(t *testing.T) {
-	const file = "# left: a 10.0.0.1:1\n# about: 77 \"a\"{\"k\"\"v\"}\n# left: b 10.0.0.2:1\n# about: 77 \"b\"{\"k\"\"v\"}\n" +
+	const file = "# left: a 10.0.0.1:1\n# about: 77 private \"a\"{\"k\"\"v\"}\n# left: b 10.0.0.2:1\n# about: 77 \"b\"{\"k\"\"v\"}\n" +
 		"alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nnot-alive: b\nalive: b 10.0.0.2:1\n"
 	s, _ := Replay(bytes.NewReader([]byte(file)), true)
 	r := s.Recovered()

@@ -25,7 +25,8 @@ import (
 //	# seeds: N                    a hash of its join addresses, decimal
 //	# failed: NAME IP:PORT        the member failed; its next not-alive line keeps it failed
 //	# left: NAME IP:PORT          the member has left; its next not-alive line removes it
-//	# about: N "NAME"{"K""V"…}    the member departed at the Unix time N, or 0, and has these tags
+//	# about: N "NAME"{"K""V"…}    the member departed at the Unix time N, or 0, and has these tags;
+//	                              the word private before the name: the cluster does not list it
 //	# known-at: N CLOCK           no peer was met since the Unix time N in ms, when the member clock
 //	                              was CLOCK; N is 1 if none was ever met, and 0 once one is met
 //	# watch: N                    the time in which the cluster has seen all departures, decimal

@@ -132,13 +132,14 @@ func (s *State) put(name, addr []byte) (m *member, reason string) {
 		switch {
 		case m.isRemoved():
 			s.removed--
-			s.setAbout(m, 0, "")
+			s.describe(m, description{})
 		case m.epoch < s.fullState:
 			s.clearStatus(m) // the full state is about to set it
 		}
 		m.epoch = s.epoch
 		m.left = false
 		m.since = 0
+		m.isPrivate = false
 		return m, ""
 	}
 	if len(name) > nameBytesMax {

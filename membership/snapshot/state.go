@@ -65,9 +65,8 @@ type member struct {
 	failure    uint64 // number of its failure; 0 if it has not failed
 	epoch      uint32 // State.epoch when it was last recorded
 	alive      bool
-	left       bool   // its failure is a leave
-	since      int64  // see About
-	tags       string // see quoteTags
+	left       bool // its failure is a leave
+	description
 }
 
 // New returns the state of an empty file. If rejoin is true, members survive a graceful leave.

@@ -23,7 +23,7 @@ func (t *Table) WithHandover(now int64, s *swim.State, request []byte) []byte {
 	if t.cfg.HashiCorp {
 		return s.User
 	}
-	h := handover{watch: t.ownWatch(now)}
+	h := handover{watch: t.memory.watch}
 	if request == nil {
 		h.sender = t.local
 	}
@@ -34,8 +34,8 @@ func (t *Table) WithHandover(now int64, s *swim.State, request []byte) []byte {
 	user := slices.Clip(s.User) // other members of a simulation share it
 	if !h.hasList {
 		if !h.watch.isNew(now) {
-			// A watch that is older still cannot be replaced by a snapshot, so an idle cluster
-			// saves these bytes.
+			// The origin counts only against a watch that is both older and new, and there is none.
+			// An idle cluster saves these bytes.
 			h.watch.origin = noOrigin
 		}
 		return appendHandover(user, now, h)
@@ -74,8 +74,7 @@ func (t *Table) departed(now int64, members []swim.MemberState) []*remembered {
 		}
 	}
 	for _, x := range t.rememberedList() {
-		// An expired member may only seem so: see adopt.
-		if !x.isPrivate || (x.isRecorded && t.hasExpired(now, x) && x.member.Name != "") {
+		if !x.isPrivate || x.hasExpiredWhileDown {
 			add(x)
 		}
 	}
@@ -95,7 +94,7 @@ func (t *Table) suspectEntry(now int64, r *record) *remembered {
 // MergeHandover follows the merge of a whole push/pull. It returns the name of a peer whose list is
 // better, but was not included. A push/pull with that peer brings it.
 func (t *Table) MergeHandover(now int64, s *PushPull) (ask string) {
-	own := t.ownWatch(now)
+	own := t.memory.watch
 	peer, err := decodeHandover(now, s.Handover)
 	switch {
 	case errors.Is(err, errNoHandover) || t.cfg.HashiCorp:
@@ -192,6 +191,7 @@ func (t *Table) takeList(now int64, own watch, peer handover) {
 		}
 		// The peer may only have forgotten the member, which may still be booting.
 		t.setPrivate(x, true)
+		x.hasExpiredWhileDown = false
 		if taken[x.member.Addr] {
 			t.Displace(x.member.Name)
 		}
@@ -237,11 +237,12 @@ func (t *Table) adopt(now int64, x *remembered) {
 	}
 	if old := t.memory.byName[name]; old != nil {
 		x.isOwn = old.isOwn
+		x.isRecordedPrivate = old.isRecordedPrivate
 		if !x.hasTags {
 			x.member.Tags = old.member.Tags
 			x.hasTags = old.hasTags
 		}
-		if old.isRecorded && t.hasExpired(now, x) {
+		if old.isRecorded && !old.isPrivate && t.hasExpired(now, x) {
 			// The peer has booted with a clock that is far ahead, unless the member has expired by
 			// the local snapshot, too.
 			x.since = old.since

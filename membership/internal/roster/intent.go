@@ -68,10 +68,14 @@ func (t *Table) storeIntent(name string, i intent) (relay bool, err error) {
 func (t *Table) OnLeaveIntent(now int64, ltime uint64, name string, prune bool) (relay bool, err error) {
 	t.notePruneSeen(now, name, ltime)
 	relay, err = t.applyLeaveIntent(now, intent{leave: true, ltime: ltime, at: now}, name, prune)
-	if relay && t.find(name) == nil {
+	if !relay {
+		return false, err
+	}
+	if t.find(name) == nil {
 		t.removals.add(name)
 	}
-	return relay, err
+	t.noteForcedLeave(ltime)
+	return true, err
 }
 
 func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (relay bool, err error) {

@@ -65,6 +65,12 @@ type remembered struct {
 	isOwn bool
 	// isRecorded reports that the snapshot has since, or is about to get it.
 	isRecorded bool
+	// isRecordedPrivate is what the snapshot has for isPrivate. If the snapshot lacked that, a pruned
+	// member would return to all hosts after the next power cut.
+	isRecordedPrivate bool
+	// hasExpiredWhileDown reports that it is private only because of the time between two runs. The
+	// wall clock may be wrong about that, so peers get the member and decide: see adopt.
+	hasExpiredWhileDown bool
 }
 
 // memoryChange is a change for the snapshot: a new watch, or else a new state of a member.
@@ -114,7 +120,15 @@ func (t *Table) recallMember(
 		x.isRecorded = true
 	}
 	x.isOwn = true
-	x.isPrivate = target.Name == "" || t.hasExpired(0, &x)
+	x.isRecordedPrivate = about.IsPrivate
+	switch {
+	case about.IsPrivate || target.Name == "":
+		x.isPrivate = true
+		x.seen = longAgo // no watch is known to have listed it
+	case t.hasExpired(0, &x):
+		x.isPrivate = true
+		x.hasExpiredWhileDown = true
+	}
 	t.remember(&x)
 }
 
@@ -267,9 +281,11 @@ func (t *Table) reapMemory(now int64) {
 			t.setPrivate(x, true)
 		case isExpired:
 			t.forget(x.member.Name)
-		case !x.isRecorded && !isAlone:
-			// Without the time in its snapshot, an agent that restarts each night would never
-			// forget the member.
+			continue
+		}
+		// Without the time in its snapshot, an agent that restarts each night would never forget the
+		// member. A lone agent cannot tell whether the member is absent at all.
+		if !isAlone && (!x.isRecorded || x.isPrivate != x.isRecordedPrivate) {
 			t.recordMemory(x)
 		}
 	}
@@ -277,6 +293,7 @@ func (t *Table) reapMemory(now int64) {
 
 func (t *Table) recordMemory(x *remembered) {
 	x.isRecorded = true
+	x.isRecordedPrivate = x.isPrivate
 	t.memory.changes = append(t.memory.changes, memoryChange{member: *x})
 }
 
@@ -312,6 +329,7 @@ func (t *Table) TakeRecords(now time.Time) (records []snapshot.Record) {
 			// learns the date only after the start.
 			age := time.Duration(t.env.At(now) - c.member.since)
 			about := snapshot.AboutMember(m, now.Add(-age))
+			about.IsPrivate = c.member.isPrivate
 			if !c.member.hasTags {
 				about.Tags = nil
 			}

@@ -40,12 +40,9 @@ type watch struct {
 // a running member whose watch was interrupted.
 type origin struct {
 	at    int64  // until when the list was current; longAgo if there was no list
-	ltime uint64 // the member clock at that time, or stillRunning
+	ltime uint64 // the latest time on the member clock then
 	watch uint64 // id of the watch that had kept the list, or 0
 }
-
-// stillRunning is the Lamport time of a list that is newer than any snapshot.
-const stillRunning = math.MaxUint64
 
 var noOrigin = origin{at: longAgo}
 
@@ -88,7 +85,7 @@ func (w watch) isOlder(other watch) bool {
 	return w.since <= other.since
 }
 
-// lacks reports whether o is a newer snapshot than the one with which w began.
+// lacks reports whether o is a newer list than the one with which w began.
 //
 // After a power cut, an old laptop may boot first. The snapshot of a server that boots a minute
 // later must replace its list.
@@ -97,7 +94,7 @@ func (w watch) lacks(o origin, now int64) bool {
 	case o.at == longAgo || !w.isNew(now):
 		return false
 	case w.continues(o) || o.at+watchSlack >= w.since:
-		// The snapshot was written during w, so its agent has only restarted.
+		// The list is from the time of w, so its agent has only restarted or was cut off.
 		return false
 	case w.origin.at == longAgo:
 		return true
@@ -127,17 +124,6 @@ func originOf(r *snapshot.Recovered, e *env.Env) origin {
 	return o
 }
 
-// ownWatch returns the local watch.
-func (t *Table) ownWatch(now int64) watch {
-	w := t.memory.watch
-	if !w.hasBegun() && t.memory.isCurrent {
-		// A member that has lost its peers still knows what it has known.
-		w.origin.at = now
-		w.origin.ltime = stillRunning
-	}
-	return w
-}
-
 // keepWatch continues w, or begins it. The remembered members are in the view from now on.
 func (t *Table) keepWatch(now int64, w watch) {
 	m := &t.memory
@@ -152,6 +138,12 @@ func (t *Table) keepWatch(now int64, w watch) {
 	}
 	m.watch = w
 	m.isCurrent = true
+	for _, x := range t.rememberedList() {
+		if x.isPrivate != x.isRecordedPrivate {
+			t.recordMemory(x)
+		}
+	}
+	// It comes last, so that a power cut cannot leave the new watch with the former list.
 	m.changes = append(m.changes, memoryChange{watch: w.id})
 	t.generation++
 	if len(m.byName) > 0 {
@@ -160,12 +152,25 @@ func (t *Table) keepWatch(now int64, w watch) {
 }
 
 // InterruptWatch is called when the local member is alone or was suspended, and may miss departures.
-func (t *Table) InterruptWatch() {
+// Its list then competes with others like a snapshot of this moment.
+func (t *Table) InterruptWatch(now int64) {
 	m := &t.memory
 	m.hasAsked = false
-	if m.watch.hasBegun() {
-		m.watch = watch{since: env.Never, origin: origin{watch: m.watch.id}}
-		t.generation++
+	if !m.watch.hasBegun() {
+		return
+	}
+	ltime := snapshot.ClockRecord(snapshot.RecordClock, t.clock).LTime
+	m.watch = watch{since: env.Never, origin: origin{at: now, ltime: ltime, watch: m.watch.id}}
+	t.generation++
+}
+
+// noteForcedLeave is called with the time of each new leave intent.
+//
+// If an operator prunes a member on the only survivor, the snapshot of a host that returns must not
+// bring that member back.
+func (t *Table) noteForcedLeave(ltime uint64) {
+	if w := &t.memory.watch; !w.hasBegun() && t.memory.isCurrent && !t.OthersAlive(true) {
+		w.origin.ltime = max(w.origin.ltime, ltime)
 	}
 }
 
