@@ -190,10 +190,13 @@ var timesOfDay = []string{
 	"agent/publish.go: l.last.Round",
 	"membership/internal/parttest/parttest.go: time.Date", // the start of tests
 	// The number of a watch decides only between watches that began in the same minute.
-	"membership/internal/roster/handover.go: t.env.Time(now).UnixMilli",
-	// The snapshot must date departures, and itself, across a restart. Later times count as the start.
+	"membership/internal/roster/watch.go: t.env.Time(now).UnixMilli",
+	// The snapshot must date departures, and itself, across a restart. Lamport times decide between
+	// snapshots: see TestWrongClockNeitherRevivesNorRemovesAMember in package membership.
 	"membership/internal/roster/memory.go: t.env.Time(0).Unix",
-	"membership/snapshot/record.go: at.Unix",
+	"membership/internal/roster/memory.go: r.KnownAt.Unix",
+	"membership/snapshot/about.go: departed.Unix",
+	"membership/snapshot/record.go: r.KnownAt.UnixMilli",
 	"membership/snapshot/state.go: time.UnixMilli",
 	// Stamps order values. A write exceeds all stamps that its member knows, whatever the clock says.
 	"membership/valuetable/table.go: now.UnixMilli",
@@ -219,7 +222,7 @@ var readings = []string{
 }
 
 // otherTypes are calls of methods with these names that do not use the time of day.
-var otherTypes = []string{"Round(time.", "math.Round", "netip.", "syntax.Parse", "state.Local(", "unicode.In(", "Addr.MarshalBinary"}
+var otherTypes = []string{"Round(time.", "math.Round", "netip.", "syntax.Parse", "state.Local(", "unicode.In("}
 
 // usesOfWallClock compares the calls of readings in timed packages with timesOfDay.
 // interop.TestClockChangesDoNotDisturbCluster tests running agents.
