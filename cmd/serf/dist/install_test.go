@@ -28,12 +28,13 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 	const page = "../../../docs/install.md"
 	steps := testutil.ManualExample(t, page, "serf keygen") +
 		"cat >/etc/serf/serf.json <<END\n" + testutil.ManualExample(t, page, "{\n") + "END\n" +
+		"cat >/etc/serf/seeds <<END\n" + testutil.ManualExample(t, page, "10.0.0.2\n") + "END\n" +
 		`echo '{"event_handlers": ["query:uptime=uptime", "query:user=id -un"]}' >/etc/serf/test.json` + "\n" +
 		testutil.ManualExample(t, page, "sudo install")
 	const deploy = "../../../docs/deploy.md"
 	runAsRoot := "mkdir -p /etc/systemd/system/serf.service.d\ncat >/etc/systemd/system/serf.service.d/root.conf <<END\n" +
 		testutil.ManualExample(t, deploy, "[Service]") + "END\n" + testutil.ManualExample(t, deploy, "systemctl daemon-reload")
-	steps = strings.NewReplacer("sudo ", "", `"10.0.0.2", "10.0.0.3"`, `"10.0.0.1:7947"`).Replace(steps)
+	steps = strings.NewReplacer("sudo ", "", "10.0.0.2\n10.0.0.3", "10.0.0.1:7947").Replace(steps)
 	for _, tt := range []struct{ name, prefix, install string }{
 		{"package", "/usr", install},
 		{"archive", "/usr/local", "cmd/serf/dist/stage bin/serf archive; archive/install.sh"},

@@ -30,6 +30,7 @@ mkdir -p etc/serf/conf etc/serf-key var/lib/serf usr/lib/serf run/serf run/secre
 ln -s "$0" bin/serf
 "$0" keygen | tee etc/serf/gossip.key etc/serf-key/gossip.key >run/secrets/gossip_key
 cd etc/serf
+echo 10.0.0.2 >seeds
 echo 0123456789abcdef0123456789abcdef >token
 echo "event ci $(cat token)" >tokens
 ssh-keygen -q -t ed25519 -N '' -f alice.key

@@ -63,6 +63,7 @@ func (s *site) newHost(name string) *host {
 		"link add docker0 up type bridge", "addr add 172.17.0.1/16 dev docker0")
 	h.Args = slices.DeleteFunc(h.Args, func(arg string) bool { return strings.HasPrefix(arg, "-bind=") })
 	h.write("/etc/serf/serf.json", toTestNetwork.Replace(testutil.ManualExample(s, "../../../docs/install.md", "{\n")))
+	h.write("/etc/serf/seeds", toTestNetwork.Replace(testutil.ManualExample(s, "../../../docs/install.md", "10.0.0.2\n")))
 	h.feed("umask 077; cat >/etc/serf/gossip.key", gossipKey)
 	h.copy(distDir+"defaults.json", "/etc/serf/00-defaults.json")
 	h.copy(distDir+"install-archive", installScript)
