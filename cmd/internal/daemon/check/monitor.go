@@ -325,7 +325,11 @@ func (m *Monitor) logStatus(s *service) {
 		// A drained service is often stopped on purpose, and gets no warning.
 		level = journal.Warn
 	}
-	m.log.Printf(level, "agent", "Check '%s' is %v", status.Name, status)
+	text := status.result()
+	if status.Drain != "" {
+		text += fmt.Sprintf("; its service is drained (reason: %s)", quote(status.Drain))
+	}
+	m.log.Printf(level, "agent", "Check '%s' is %s", status.Name, text)
 }
 
 // announceLater calls announce in another goroutine. The caller holds mu.

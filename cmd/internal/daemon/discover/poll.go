@@ -374,12 +374,19 @@ func (r *pollState) join() {
 	r.log.Printf(journal.Info, component, "Joined %d hosts", n)
 }
 
-// line returns err in one line, with at most failuresShown failures.
+// line returns err in one line. Of a join's error, it returns only the first failuresShown
+// failures, without the words that the log line already has.
 func line(err error) string {
-	fields := strings.FieldsFunc(err.Error(), func(c rune) bool { return c == '\n' || c == '\t' })
-	fields = slices.DeleteFunc(fields, func(s string) bool { return strings.TrimSpace(s) == "" })
-	if more := len(fields) - 1 - failuresShown; more > 0 {
-		fields = append(fields[:1+failuresShown], fmt.Sprintf("* and %d more", more))
+	// The error of a join has a heading, and then a bullet for each address.
+	failures := strings.Split(strings.TrimSpace(err.Error()), "\n\t* ")
+	if len(failures) > 1 {
+		failures = slices.Delete(failures, 0, 1)
 	}
-	return strings.Join(fields, " ")
+	for i, failure := range failures {
+		failures[i] = strings.Join(strings.Fields(strings.TrimPrefix(failure, "failed to join ")), " ")
+	}
+	if more := len(failures) - failuresShown; more > 0 {
+		failures = append(failures[:failuresShown], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(failures, "; ")
 }

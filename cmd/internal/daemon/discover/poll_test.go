@@ -122,7 +122,7 @@ func TestOnlyFailedAddressIsRetried(t *testing.T) {
 	if !slices.EqualFunc(w.agent.joins, want, slices.Equal) {
 		t.Errorf("joined %v, want %v", w.agent.joins, want)
 	}
-	logged(t, w, "[ERR] agent.mdns: Failed to join: 1 error occurred: * failed to join X")
+	logged(t, w, "[ERR] agent.mdns: Failed to join: X")
 	delete(w.agent.dead, "10.0.0.3:1")
 	for range 10 {
 		w.runPoll(completeAnswer("10.0.0.3:1"))
@@ -188,9 +188,9 @@ func TestAddressesOfOneSourceAreBounded(t *testing.T) {
 func TestLongErrorsAreTruncated(t *testing.T) {
 	for _, tt := range []struct{ err, want string }{
 		{"no route", "no route"},
-		{"1 error occurred:\n\t* a\n\n", "1 error occurred: * a"},
-		{"3 errors occurred:\n\t* a\n\t* b\n\t* c\n\n", "3 errors occurred: * a * b * c"},
-		{"9 errors occurred:" + strings.Repeat("\n\t* a", 9) + "\n\n", "9 errors occurred: * a * a * a * and 6 more"},
+		{"1 error occurred:\n\t* failed to join a: refused\n\n", "a: refused"},
+		{"3 errors occurred:\n\t* a\n\t* b\n\t* c\n\n", "a; b; c"},
+		{"9 errors occurred:" + strings.Repeat("\n\t* a", 9) + "\n\n", "a; a; a; and 6 more"},
 	} {
 		if got := line(errors.New(tt.err)); got != tt.want {
 			t.Errorf("got %q, want %q", got, tt.want)
