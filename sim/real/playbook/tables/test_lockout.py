@@ -125,12 +125,13 @@ class Switch(unittest.TestCase):
         return list(agent.ask.call_args[0])
 
     def test_only_the_last_host_forces_it(self) -> None:
-        for case, listed, others, want in [
+        cases: list[tuple[str, str, dict[str, str], list[str]]] = [
             ("two hosts stay", "ab", {"b": "alive"}, []),
             ("the other host has not joined", "ab", {}, []),
             ("the inventory lacks a member", "a", {"b": "failed"}, []),
             ("one host stays", "a", {"b": "left"}, ["-force"]),
-        ]:
+        ]
+        for case, listed, others, want in cases:
             with self.subTest(case):
                 words = self.switch(listed, {"a": "alive", "x": "alive", **others}, {"removed": []})
                 self.assertEqual(words, ["keys", "-switch", "-without=x", *want])
