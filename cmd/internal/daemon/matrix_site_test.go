@@ -229,7 +229,11 @@ func (s *matrixSite) startRender() {
 		Connect: func(ctx context.Context) (*rpc.Client, error) {
 			var pipes *sitePipes
 			s.change(func() { pipes = s.rpc })
-			return rpc.Dial(ctx, rpc.Options{Addr: "127.0.0.1:7373", AuthKey: "token", Dialer: pipes})
+			conn, err := pipes.DialContext(ctx, "", "")
+			if err != nil {
+				return nil, err
+			}
+			return rpc.NewClient(ctx, conn, rpc.Options{AuthKey: "token"})
 		},
 	}
 	if s.hasAPI {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"serf/cmd/internal/daemon/check"
-	"serf/cmd/internal/render/serverlist"
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 // attemptsMax limits the concurrent checks, and so the open files.
@@ -48,12 +48,8 @@ func parseChecks(texts []string) (checks, error) {
 	return parsed, nil
 }
 
-// isTCP reports whether the check of a service only opens a connection. Package check does not
-// export the kind of a check, so this compares it with one of that kind.
-func (c checks) isTCP(service string) bool {
-	tcp, err := check.Parse([]string{service + "=tcp"})
-	return err == nil && c[service] != nil && c[service].On(nil) == tcp[0]
-}
+// isTCP reports whether the check of a service only opens a connection.
+func (c checks) isTCP(service string) bool { return c[service] != nil && c[service].IsTCP() }
 
 // target is a server to check.
 type target struct {
@@ -66,9 +62,6 @@ type target struct {
 	isBlocked bool
 }
 
-// errBlocked is the result of a timed attempt that needs target.isBlocked.
-var errBlocked = errors.New("the port of the check does not respond")
-
 // series is the repeated check of one target.
 type series struct {
 	target
@@ -79,8 +72,8 @@ type series struct {
 // outcome is the result of one attempt.
 type outcome struct {
 	*series
-	took    time.Duration
-	failure error
+	took   time.Duration
+	result attempt.Result
 }
 
 // checker checks a changing set of servers. Its owner passes each value of outcomes to accept.
@@ -143,53 +136,75 @@ func (c *checker) isSettled() bool {
 func (c *checker) repeat(ctx context.Context, s *series) {
 	for t := s.target; ctx.Err() == nil; {
 		began := time.Now()
-		failure := c.attempt(ctx, t)
-		if failure == errBlocked {
+		result := c.attempt(ctx, t)
+		if result.Kind == attempt.Unreachable && c.mayBeBlocked(t) {
+			// Without a time, a peak would look like a hang, and would shrink the list.
 			t.isBlocked = true
 			continue
 		}
 		if ctx.Err() == nil {
-			send(ctx, c.outcomes, outcome{s, time.Since(began), failure})
+			send(ctx, c.outcomes, outcome{s, time.Since(began), result})
 		}
 		sleep(ctx, c.timing.check-time.Since(began))
 	}
 }
 
+// mayBeBlocked reports whether a silent port makes the check of t use the port for requests. Only a
+// timed check does so. Its stand-in passes with status 404, and must not list the host of another
+// site that has taken over a failed server's address.
+func (c *checker) mayBeBlocked(t target) bool {
+	if !t.isTimed || t.mayBeDead || t.isBlocked {
+		return false
+	}
+	return c.checks[t.service].HasOwnPort(t.addr)
+}
+
 // attempt checks t once. The wait for a slot is not a part of the timeout.
-func (c *checker) attempt(ctx context.Context, t target) error {
-	slots, timeout := c.slots, c.timing.checkTimeout
+func (c *checker) attempt(ctx context.Context, t target) attempt.Result {
+	slots, try := c.slots, c.test
 	if t.isTimed {
-		slots, timeout = c.timedSlots, serverlist.Patience
+		slots, try = c.timedSlots, c.measure
 	}
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
+		return try(ctx, t)
 	case <-ctx.Done():
-		return ctx.Err()
+		return attempt.Result{Kind: attempt.Failed, Err: ctx.Err()}
 	}
-	how, connectLimit := *c.checks[t.service], timeout
-	standIn, mayBeBlocked := how.StandIn(t.addr)
+}
+
+// measure makes an attempt that waits as long as a busy server may take.
+func (c *checker) measure(ctx context.Context, t target) attempt.Result {
+	how := *c.checks[t.service]
 	if t.isBlocked {
-		how, mayBeBlocked = standIn, false
+		how = how.StandIn()
 	}
-	// Otherwise a connection is late because the listen queue is full, as in a peak.
-	if t.mayBeDead || mayBeBlocked {
+	// In a peak, the listen queue can be full, and then even the connection is late.
+	connectLimit := attempt.BusyMax
+	if t.mayBeDead || c.mayBeBlocked(t) {
 		connectLimit = c.timing.checkTimeout
 	}
-	r := how.AttemptAt(ctx, t.addr, connectLimit, timeout)
-	if t.isTimed && !t.mayBeDead && mayBeBlocked && r.Kind == check.Unreachable {
-		return errBlocked
-	}
-	if !t.isTimed && r.HasWorked() {
+	return how.AttemptAt(ctx, t.addr, connectLimit, attempt.BusyMax).Strict()
+}
+
+// test makes an attempt with the time limit of an agent. Its kind is attempt.Refused or
+// attempt.Unreachable only if the port for requests does not accept connections.
+func (c *checker) test(ctx context.Context, t target) attempt.Result {
+	limit := c.timing.checkTimeout
+	r := c.checks[t.service].AttemptAt(ctx, t.addr, limit, limit)
+	if r.HasWorked() {
 		c.hasWorked.Store(t.service, true)
 	}
-	if _, hasWorked := c.hasWorked.Load(t.service); r.Fault() != nil && (hasWorked || t.isTimed) {
-		return r.Fault()
+	result := r.Result
+	if _, hasWorked := c.hasWorked.Load(t.service); hasWorked {
+		// The page behind a redirect is neither always slow nor wrong for this check.
+		result = r.Strict()
 	}
-	if !t.isTimed && (r.Kind == check.Refused || r.Kind == check.Unreachable) && !c.accepts(ctx, t, r.Err) {
-		return serverlist.Unreached{Err: r.Err}
+	if result.IsUnreached() && c.accepts(ctx, t, result.Err) {
+		result.Kind = attempt.Failed
 	}
-	return r.Err
+	return result
 }
 
 // accepts reports whether the port for requests accepts connections, after an attempt has failed.

@@ -58,10 +58,10 @@ func TestConcurrentChecksAreLimited(t *testing.T) {
 func TestHungServerFailsItsCheck(t *testing.T) {
 	c, addr := checkerFor(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	c.timing.checkTimeout = moment
-	wantError(t, c.attempt(t.Context(), target{service: "http", addr: addr}), "no result after 10ms")
+	wantError(t, c.attempt(t.Context(), target{service: "http", addr: addr}).Err, "no result after 10ms")
 }
 
 func TestRedirectPassesAsInTheAgent(t *testing.T) {
 	c, addr := checkerFor(t, http.RedirectHandler("/login", http.StatusFound).ServeHTTP)
-	testutil.Require(t, c.attempt(t.Context(), target{service: "http", addr: addr}))
+	testutil.Require(t, c.attempt(t.Context(), target{service: "http", addr: addr}).Err)
 }

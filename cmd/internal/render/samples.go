@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/agent/journal"
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/cmd/internal/render/serverlist"
 )
 
@@ -19,7 +20,7 @@ const furtherNamesMax = 4
 type sampleResult struct {
 	service string
 	server  serverlist.Server
-	failure error
+	attempt.Result
 }
 
 func newSamplers(c checks, t timing) map[string]*serverlist.Sampler {
@@ -35,9 +36,9 @@ func (c *checker) startSamples(ctx context.Context, now time.Time, samplers map[
 	for service, s := range samplers {
 		if server, isDue := s.Next(now); isDue {
 			c.group.Go(func() {
-				failure := c.attempt(ctx, target{service: service, member: server.Name, addr: server.Addr})
+				result := c.attempt(ctx, target{service: service, member: server.Name, addr: server.Addr})
 				if ctx.Err() == nil {
-					send(ctx, c.samples, sampleResult{service, server, failure})
+					send(ctx, c.samples, sampleResult{service, server, result})
 				}
 			})
 		}
@@ -50,14 +51,15 @@ func (r *renderer) sampleOnce(ctx context.Context, c *checker, service string) {
 	if !exists {
 		return
 	}
-	if err := c.attempt(ctx, target{service: service, member: server.Name, addr: server.Addr}); err != nil {
+	result := c.attempt(ctx, target{service: service, member: server.Name, addr: server.Addr})
+	if err := result.Err; err != nil {
 		r.log.printf(levelWarn, "%v", checkFailure(service, []serverlist.SampleFailure{{Name: server.Name, Err: err}}))
 	}
 }
 
 // recordSample takes the result of an attempt.
 func (r *renderer) recordSample(result sampleResult) {
-	if s := r.samplers[result.service]; s.Record(result.server, result.failure) {
+	if s := r.samplers[result.service]; s.Record(result.server, result.Result) {
 		r.log.set(checkSubject(result.service), levelWarn, checkFailure(result.service, s.Failures()))
 	}
 }

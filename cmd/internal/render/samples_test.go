@@ -65,9 +65,8 @@ func TestOnlyAClosedPortMakesAServerUnreached(t *testing.T) {
 		checks, err := parseChecks([]string{"http=" + c.check})
 		testutil.Require(t, err)
 		failure := newChecker(checks, fastTiming).attempt(t.Context(), target{service: "http", member: "a", addr: netip.MustParseAddrPort(c.addr)})
-		_, isUnreached := errors.AsType[serverlist.Unreached](failure)
-		if failure == nil || isUnreached != c.isUnreached {
-			t.Errorf("%s: got %#v, want a failure with Unreached: %v", name, failure, c.isUnreached)
+		if failure.HasPassed() || failure.IsUnreached() != c.isUnreached {
+			t.Errorf("%s: got %#v, want a failure with IsUnreached: %v", name, failure, c.isUnreached)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/agent/shared/procgroup"
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 const (
@@ -35,13 +36,14 @@ func (s badStatus) Error() string { return fmt.Sprintf("status %d", int(s)) }
 
 // attempt tests the service that is advertised at addr once. Its time limit is that of ctx.
 func (c Check) attempt(ctx context.Context, addr netip.AddrPort) Result {
-	if c.command != "" {
+	if c.isProgram() {
 		return resultOf(c.Network().Run(ctx, procgroup.Words(c.command)))
 	}
 	hosts := c.Network().Local(c.hostName(), addr.Addr())
 	return c.follow(func(c Check) error {
 		err := c.ask(ctx, ctx, hosts, addr)
-		if resultOf(err).Kind != Passed && hasExpired(ctx) {
+		if !resultOf(err).HasPassed() && hasExpired(ctx) {
+			// The failure, such as a closed connection, is only an effect of the time limit.
 			return fmt.Errorf("%w in time", errTimeout)
 		}
 		return err
@@ -49,35 +51,43 @@ func (c Check) attempt(ctx context.Context, addr netip.AddrPort) Result {
 }
 
 // AttemptAt is the attempt of an agent for the server at addr, which may be on another host. It
-// waits up to connectLimit for each connection, and up to limit for each request. A check with a URL uses the
-// port of the URL. A check with exec: always fails.
+// waits up to connectLimit for each connection, and up to limit for each request. A check with a
+// URL uses the port of the URL. A check with exec: always fails.
 func (c Check) AttemptAt(ctx context.Context, addr netip.AddrPort, connectLimit, limit time.Duration) Result {
-	if c.command != "" {
+	if c.isProgram() {
 		return resultOf(errors.New("an exec: check cannot test another host"))
 	}
 	return c.follow(func(c Check) error {
-		// An application that redirects by itself makes each request wait in its queue.
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		dialing, cancel := context.WithTimeout(ctx, connectLimit)
-		defer cancel()
-		err := c.ask(ctx, dialing, []netip.Addr{addr.Addr()}, addr)
+		// An application that redirects by itself makes each request wait in its queue, so each
+		// has its own limit.
+		asking, stopAsking := context.WithTimeout(ctx, limit)
+		defer stopAsking()
+		dialing, stopDialing := context.WithTimeout(asking, connectLimit)
+		defer stopDialing()
+		err := c.ask(asking, dialing, []netip.Addr{addr.Addr()}, addr)
 		switch kind := resultOf(err).Kind; {
-		case kind == Unreachable && hasExpired(dialing):
+		case kind == attempt.Unreachable && hasExpired(dialing):
+			// The kind stays, because a host that is silent may be dead and not only busy.
 			return shortened{fmt.Sprintf("%v after %v", errTimeout, min(connectLimit, limit)), err}
-		case kind != Passed && hasExpired(ctx):
+		case kind != attempt.Passed && hasExpired(asking):
 			return fmt.Errorf("%w after %v", errTimeout, limit)
 		}
 		return err
 	})
 }
 
-// StandIn returns a check that only times the port of addr, if c uses another. Any response below
-// 500 passes it, because the page may exist only on the other port.
-func (c Check) StandIn(addr netip.AddrPort) (_ Check, exists bool) {
-	exists = c.urlPort != 0 && c.urlPort != addr.Port()
-	c.urlPort, c.tls, c.isStandIn = 0, false, true
-	return c, exists
+// HasOwnPort reports whether c connects to another port than that of the server at addr.
+func (c Check) HasOwnPort(addr netip.AddrPort) bool {
+	return c.urlPort != 0 && c.urlPort != addr.Port()
+}
+
+// StandIn returns a check that only times the port for requests, for a check that has its own
+// port. Any status below 500 passes it, because the page may exist only on the other port.
+func (c Check) StandIn() Check {
+	c.urlPort = 0
+	c.tls = false
+	c.isStandIn = true
+	return c
 }
 
 // hasExpired does not depend on the timer of ctx, which may fire after that of a connection.
@@ -129,7 +139,13 @@ func (c Check) request(ctx context.Context, raw net.Conn, addr netip.AddrPort) (
 func (c Check) judge(response *http.Response) error {
 	target := location(response)
 	switch class := response.StatusCode / 100; {
-	case class == 2, class == 4 && c.isStandIn, class == 3 && c.urlPort == 0 && target == "":
+	case class == 2:
+		return nil
+	case class == 4 && c.isStandIn:
+		// The response has waited in the queue, which is all that a stand-in measures.
+		return nil
+	case class == 3 && c.urlPort == 0 && target == "":
+		// A status such as 304 leads to no other page.
 		return nil
 	case class == 3 && c.urlPort == 0:
 		// A check with only a path cannot name the host or scheme that the server wants, so a

@@ -31,8 +31,8 @@ func wantReason(t *testing.T, what string, err error, want string) {
 func (c Check) reason(ctx context.Context, addr netip.AddrPort) error {
 	r := c.attempt(ctx, addr)
 	switch {
-	case r.doubt != nil:
-		return fmt.Errorf("untested: %w", r.doubt)
+	case r.doubt.Err != nil:
+		return fmt.Errorf("untested: %w", r.doubt.Err)
 	case r.Redirect != "":
 		return redirect(r.Redirect)
 	}

@@ -1,6 +1,10 @@
 package check
 
-import "regexp"
+import (
+	"regexp"
+
+	"serf/cmd/internal/daemon/check/attempt"
+)
 
 // cause decides when the log needs a new reason for a service that stays down. An application that
 // is starting refuses connections, and may then respond with status 400 for good. The first reason
@@ -12,7 +16,8 @@ type cause struct {
 }
 
 // observe takes the result of an attempt. It reports whether a cause that the log lacks has lasted
-// for failuresToDown attempts. A service that alternates between two causes must not fill the log.
+// for attempt.FailuresToDown attempts. A service that alternates between two causes must not fill
+// the log.
 func (c *cause) observe(failure error) (isNew bool) {
 	latest := ""
 	if failure != nil {
@@ -21,8 +26,8 @@ func (c *cause) observe(failure error) (isNew bool) {
 	if latest != c.latest {
 		c.latest, c.inRow = latest, 0
 	}
-	c.inRow = min(c.inRow+1, failuresToDown)
-	return failure != nil && latest != c.logged && c.inRow == failuresToDown
+	c.inRow = min(c.inRow+1, attempt.FailuresToDown)
+	return failure != nil && latest != c.logged && c.inRow == attempt.FailuresToDown
 }
 
 // number matches a number, and has it as a group if it is the status of a response or program.

@@ -104,6 +104,11 @@ func (c *Check) setURL(text string) error {
 	return nil
 }
 
+func (c Check) isProgram() bool { return c.command != "" }
+
+// IsTCP reports whether the check only opens a connection.
+func (c Check) IsTCP() bool { return c.path == "" && !c.isProgram() }
+
 // hostName returns the host of the URL without its port, or "" for other checks.
 func (c Check) hostName() string { return (&url.URL{Host: c.host}).Hostname() }
 

@@ -9,6 +9,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/cmd/internal/run/runhost"
 	"serf/membership"
 )
@@ -112,7 +113,7 @@ func (m *Monitor) intervalOf(s *service) time.Duration {
 	interval := m.interval
 	// With check_interval=1m, a hiccup of 4 s takes a service down only because a command watches
 	// it. The service must return as quickly, even if the command has ended.
-	if !s.status.Up && time.Since(s.hurriedAt)/failuresToDown < m.interval {
+	if !s.status.Up && time.Since(s.hurriedAt)/attempt.FailuresToDown < m.interval {
 		interval = min(interval, DefaultInterval)
 	}
 	for _, w := range m.watches {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/cmd/internal/run/release"
 	"serf/sim/testutil"
 )
@@ -22,19 +23,48 @@ func after(d time.Duration, result func(context.Context) error) func(context.Con
 
 func TestOnlyALatePassMeansBusy(t *testing.T) {
 	for _, check := range []string{"http=tcp", "http=exec:true"} {
-		for name, result := range map[string]func(context.Context) error{
-			"busy": after(20*time.Second, pass), "late error": after(5*time.Second, fail), "hang": hang,
+		for name, c := range map[string]struct {
+			result func(context.Context) error
+			want   attempt.Kind
+		}{
+			"late pass":  {after(20*time.Second, pass), attempt.Slow},
+			"late error": {after(5*time.Second, fail), attempt.Hung},
+			"hang":       {hang, attempt.Hung},
 		} {
 			withFixture(t, pass, func(f *fixture) {
 				f.monitor.Set(mustParse(t, check), DefaultInterval)
 				f.monitor.Announce("http", release.Announcement{Version: "v1", Watched: true})
 				f.Pass(DefaultInterval)
-				f.setResult(result)
+				f.setResult(c.result)
 				f.Pass(45 * time.Second)
-				testutil.Want(t, check+", "+name, f.monitor.Statuses()[0].MayBeBusy, name == "busy")
+				testutil.Want(t, check+", "+name, f.monitor.Statuses()[0].Failure, c.want)
 			})
 		}
 	}
+}
+
+// behindRedirect returns an attempt that is redirected to a page with the given result.
+func behindRedirect(page func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		err := page(ctx)
+		if hasExpired(ctx) {
+			return rejected{errTimeout}
+		}
+		return err
+	}
+}
+
+func TestPageThatHasAlwaysBeenSlowFailsOnlyIfItHangs(t *testing.T) {
+	slow := behindRedirect(after(DefaultInterval+time.Second/2, pass))
+	withFixture(t, pass, func(f *fixture) {
+		f.setResult(slow)
+		f.monitor.Set(mustParse(t, "http=/"), DefaultInterval)
+		f.Pass(2 * attempt.BusyMax)
+		f.want("up", "port_http=80")
+		f.setResult(behindRedirect(hang))
+		f.Pass(attempt.BusyMax + 6*DefaultInterval)
+		f.want("down: no result", "down_http=80")
+	})
 }
 
 func TestProgramNeverRunsTwiceAndOutlastsItsLimitOnlyForARelease(t *testing.T) {

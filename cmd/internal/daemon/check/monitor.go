@@ -204,7 +204,7 @@ func (m *Monitor) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), procgroup.EndTimeout)
 	defer cancel()
 	for _, s := range services { // programs would survive the exit of this process
-		for _, l := range []lane{s.busy, s.patient} {
+		for _, l := range []lane{s.lane, s.lateLane} {
 			_ = l.within(ctx, procgroup.EndTimeout, false, func(context.Context) Result { return Result{} })
 		}
 	}
@@ -245,23 +245,32 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 		// The advertised address can change, as after a new DHCP lease.
 		m.host = m.agent.View().Local.Addr.Addr()
 	}
-	c, addr, timeout := s.check, netip.AddrPortFrom(m.host.Unmap(), s.port), m.interval
+	c := s.check
+	addr := netip.AddrPortFrom(m.host.Unmap(), s.port)
+	timeout := m.interval
 	start := time.Now()
-	attempt := func(ctx context.Context) Result { return m.attempt(c, ctx, addr) }
-	late, result := m.lateAttempt(ctx, s, attempt), s.last
+	try := func(ctx context.Context) Result { return m.attempt(c, ctx, addr) }
+	late := m.lateAttempt(ctx, s, try)
+	previous := s.last
 	m.mu.Unlock()
-	if late == nil {
-		result = s.busy.within(ctx, timeout, c.path != "", attempt)
-	} else if late.await(ctx, timeout) {
+
+	var result Result
+	switch {
+	case late == nil:
+		result = s.lane.within(ctx, timeout, c.path != "", try)
+	case late.await(ctx, timeout):
 		result = late.result
+	default:
+		// Only a timeout starts a late attempt, so this repeats that timeout.
+		result = previous
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if ctx.Err() != nil {
 		// The attempt was aborted, or has tested a previous port, check or release.
 		return false
 	}
-	s.noteRaw(result)
 	result = s.resolve(result)
 	failure := result.Err
 	if result.Redirect != "" {

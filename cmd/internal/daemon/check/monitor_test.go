@@ -67,7 +67,7 @@ func (f *fixture) configure(i int, cfg *agent.Config) {
 		f.mu.Unlock()
 		err := result(ctx)
 		if r, ok := errors.AsType[rejected](err); ok {
-			return Result{Redirect: "https://a/up", doubt: r.error}
+			return Result{Redirect: "https://a/up", doubt: resultOf(r.error).Result}
 		}
 		return resultOf(err)
 	}

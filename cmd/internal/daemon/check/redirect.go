@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 // Frameworks and proxies redirect to HTTPS without running the application, so a broken version
@@ -25,10 +27,16 @@ func (r redirect) Error() string { return "redirect to " + string(r) }
 // final slash. It does not request other pages, such as a login, which may have a rate limit.
 func (c Check) follow(ask func(Check) error) Result {
 	first := resultOf(ask(c))
-	for r, left := first, redirectsMax; r.Redirect != "" && left > 0; left-- {
+	if first.Redirect == "" {
+		return first
+	}
+	r := first
+	for followed := range redirectsMax {
 		next, isSamePage := c.redirectedTo(r.Redirect)
 		if !isSamePage {
-			r.leadsOn = left < redirectsMax
+			// After the redirect to HTTPS, it is the application that asks for a login or a
+			// language. A version that responds with 404 instead must not be released.
+			r.leadsOn = followed > 0
 			return r
 		}
 		if next == c {
@@ -38,19 +46,28 @@ func (c Check) follow(ask func(Check) error) Result {
 		}
 		c = next
 		r = resultOf(ask(c))
-		if r.Kind != Passed {
-			r.Err = fmt.Errorf("%w after a %v", r.Err, redirect(first.Redirect))
-		}
-		status, _ := errors.AsType[badStatus](r.Err)
-		if r.Kind == Slow || (r.Kind == Failed && status <= http.StatusInternalServerError) {
-			// An unknown host name gives status 500 in some applications. A stopped one gives 502 or 503.
-			return Result{Redirect: first.Redirect, doubt: r.Err}
-		}
 		if r.Redirect == "" {
-			return r
+			return r.after(first.Redirect)
 		}
 	}
 	return first
+}
+
+// after returns the result of an attempt that has followed a redirect to target, and whose page
+// has the result r.
+func (r Result) after(target string) Result {
+	if r.HasPassed() {
+		return r
+	}
+	r.Err = fmt.Errorf("%w after a %v", r.Err, redirect(target))
+	// Some applications respond with 400 or 500 to a host name that only the check sends, and some
+	// home pages always take seconds. A stopped application gives status 502 or 503 instead.
+	status, _ := errors.AsType[badStatus](r.Err)
+	mayRejectOnlyTheCheck := r.Kind == attempt.Failed && status <= http.StatusInternalServerError
+	if mayRejectOnlyTheCheck || r.Kind == attempt.Slow {
+		return Result{Redirect: target, doubt: r.Result}
+	}
+	return r
 }
 
 // redirectedTo returns the check that requests target, unless that is another page than c's.
@@ -65,7 +82,8 @@ func (c Check) redirectedTo(target string) (_ Check, isSamePage bool) {
 		return c, false
 	}
 	query := c.path[len(path):]
-	c.path, c.host = cmp.Or(u.EscapedPath(), "/")+query, cmp.Or(u.Host, c.host)
+	c.path = cmp.Or(u.EscapedPath(), "/") + query
+	c.host = cmp.Or(u.Host, c.host)
 	c.isForwarded = c.isForwarded || u.Scheme == "https"
 	return c, true
 }
@@ -76,11 +94,18 @@ func location(response *http.Response) string {
 	return target
 }
 
-// resolve lets a rejection, status 500 or a timeout after a redirect fail if the page has worked before. A
-// version that lacks the page must not be released.
+// resolve returns the result that counts for r, and remembers r for the next attempts.
 func (s *service) resolve(r Result) Result {
-	if (r.doubt != nil && s.hasWorked) || (r.isLate() && s.hangs) {
-		return resultOf(r.doubt)
+	s.last = r
+	s.noteResponse(r)
+	switch {
+	case !r.doubt.HasPassed() && s.hasWorked:
+		// The page has worked before, so the fault is not that of the check. A version that lacks
+		// the page must not be released.
+		return Result{Result: r.doubt}
+	case r.isLate() && s.hangs:
+		// A page that is only slow would have responded by now.
+		return Result{Result: r.doubt}
 	}
 	s.hasWorked = s.hasWorked || r.HasWorked()
 	return r

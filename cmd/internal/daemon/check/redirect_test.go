@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/sim/testutil"
 )
 
@@ -94,7 +95,8 @@ func TestRedirectToAnotherPageOrPortCausesNoRequestThere(t *testing.T) {
 func TestHungPageAfterARedirectIsAFault(t *testing.T) {
 	addr := redirecting(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	r := Check{path: "/"}.AttemptAt(t.Context(), addr, testutil.HangTimeout, 50*time.Millisecond)
-	if r.Fault() == nil && r.Kind != Slow && r.Kind != Unreachable { // a busy machine may not even connect in time
+	if kind := r.Strict().Kind; kind != attempt.Slow && kind != attempt.Unreachable {
+		// A busy machine may not even connect in time.
 		t.Errorf("got %+v", r)
 	}
 }

@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"serf/agent/shared/procgroup"
+	"serf/cmd/internal/daemon/check/attempt"
 )
-
-// The number of results in a row that change the state of a service.
-const failuresToDown, passesToUp = 3, 2
 
 // Status is the state of a check.
 type Status struct {
@@ -25,8 +23,8 @@ type Status struct {
 	// Reason is why the service is not up, or why the last attempt has failed although it is.
 	// Otherwise it is empty.
 	Reason string
-	// MayBeBusy reports that the attempt in Reason was Slow, and that the service is not known to hang.
-	MayBeBusy bool
+	// Failure is the kind of the attempt in Reason. It is attempt.Passed without such an attempt.
+	Failure attempt.Kind
 	// PassedAt is the start of the last attempt that passed, or the zero time.
 	PassedAt time.Time
 	// FailedAt is the end of the last attempt that failed, and DownAt that of the last one after
@@ -93,19 +91,24 @@ type service struct {
 	passedWith string
 	// hasWorked reports that an attempt has reached the path, and has passed there.
 	hasWorked bool
-	// hangs reports that no attempt has passed for patience, not even a late one.
-	hangs       bool
-	respondedAt time.Time    // the end of the last attempt that passed, however late
-	last        Result       // before resolve
-	late        *lateAttempt // in progress; nil if there is none
+	// hangs reports that a late attempt has ended attempt.BusyMax or more after respondedAt. The
+	// next pass clears it.
+	hangs bool
+	// respondedAt is the end of the last attempt that passed, however late, or zero.
+	respondedAt time.Time
+	// last is the result of the latest attempt, before resolve has judged its redirect.
+	last Result
+	// late is the attempt that is left to finish. It is nil if there is none, and while stop is nil.
+	late *lateAttempt
 
 	// These are what was logged last.
 	drain      string
 	redirected bool
 	cause      cause
 
-	stop          context.CancelFunc // ends the attempts; nil if there are none
-	busy, patient lane
+	stop     context.CancelFunc // ends the attempts; nil if there are none
+	lane     lane               // for ordinary attempts, and for all programs
+	lateLane lane               // for a request that is left to finish
 }
 
 // lane holds a value during an attempt.
@@ -113,21 +116,29 @@ type lane chan struct{}
 
 // newService returns a service that stays announced until its first result.
 func newService(c Check) *service {
-	return &service{check: c, key: c.keys().PortKey(), status: Status{Name: c.name, Reason: noResult}, busy: make(lane, 1), patient: make(lane, 1)}
+	return &service{
+		check: c, key: c.keys().PortKey(), status: Status{Name: c.name, Reason: noResult},
+		lane: make(lane, 1), lateLane: make(lane, 1),
+	}
 }
 
 // halt ends the attempts.
 func (s *service) halt() {
 	if s.stop != nil {
 		s.stop()
-		s.stop, s.late = nil, nil
+		s.stop = nil
+		s.late = nil
 	}
 }
 
 // reset makes the next result count immediately. The announced tag stays until then.
 func (s *service) reset() {
 	s.halt()
-	s.settled, s.against, s.redirected, s.hasWorked, s.hangs = false, 0, false, false, false
+	s.settled = false
+	s.against = 0
+	s.redirected = false
+	s.hasWorked = false
+	s.hangs = false
 	s.last = Result{}
 	s.status = Status{Name: s.check.name, Reason: noResult}
 }
@@ -149,15 +160,17 @@ func (s *service) follow(tags map[string]string) (paused bool) {
 // gone up or down, or has its first result.
 //
 // One slow response must not take a server out of the load balancer, so the state changes only
-// after failuresToDown failures or passesToUp passes in a row.
+// after attempt.FailuresToDown failures or attempt.PassesToUp passes in a row.
 func (s *service) record(start time.Time, r Result) (changed bool) {
-	passed := r.Kind == Passed
-	needed, key := passesToUp, s.check.keys().PortKey()
+	passed := r.HasPassed()
+	needed := attempt.PassesToUp
+	key := s.check.keys().PortKey()
 	if passed {
 		s.status.PassedAt = start
 	} else {
-		s.status.Reason, s.status.MayBeBusy = r.Err.Error(), r.Kind == Slow && !s.hangs
-		needed, key = failuresToDown, s.check.keys().DownKey()
+		s.noteFailure(r.Result)
+		needed = attempt.FailuresToDown
+		key = s.check.keys().DownKey()
 	}
 
 	if passed == s.status.Up {
@@ -168,8 +181,10 @@ func (s *service) record(start time.Time, r Result) (changed bool) {
 	// After a start or a change of the check, no state is known, so the first result decides.
 	changed = !s.settled || s.against >= needed
 	if changed {
-		s.status.Up, s.key = passed, key
-		s.settled, s.against = true, 0
+		s.status.Up = passed
+		s.key = key
+		s.settled = true
+		s.against = 0
 	}
 
 	if !passed {
@@ -179,31 +194,47 @@ func (s *service) record(start time.Time, r Result) (changed bool) {
 		s.status.DownAt = time.Now()
 	}
 	// With RestartSec=2, a service that has crashed usually fails only one attempt.
-	if s.status.Up && r.Kind == Refused {
+	if s.status.Up && r.Kind == attempt.Refused {
 		s.status.ExitedAt = time.Now()
 	}
 	if passed && s.status.Up {
-		s.status.Reason, s.status.MayBeBusy, s.held = "", false, nil
+		s.status.Reason = ""
+		s.status.Failure = attempt.Passed
+		s.held = nil
 	}
 	if r.hasServerError() {
-		// If the agent has restarted in an outage, a broken fix must still not be committed.
-		s.status.ExitedAt, s.status.Reason = time.Now(), r.doubt.Error()
+		// The page has never worked, so the service stays up. But if the agent has restarted in an
+		// outage, a broken fix must still not be committed.
+		s.status.ExitedAt = time.Now()
+		s.noteFailure(r.doubt)
 	}
 	return changed
+}
+
+// noteFailure makes r the reason of the status.
+func (s *service) noteFailure(r attempt.Result) {
+	s.status.Reason = r.Err.Error()
+	s.status.Failure = r.Kind
+	if r.Kind == attempt.Slow && s.hangs {
+		s.status.Failure = attempt.Hung
+	}
 }
 
 // attemptFunc is the type of Check.attempt.
 type attemptFunc func(Check, context.Context, netip.AddrPort) Result
 
-// within returns the result of attempt, or Slow after the timeout. It does not wait for a
+// tryFunc makes one attempt of a certain check at a certain address.
+type tryFunc func(context.Context) Result
+
+// within returns the result of try, or attempt.Slow after the timeout. It does not wait for a
 // program that cannot be killed, as under sudo or on a hung file system, and starts no attempt
 // until that has exited. The time that an earlier program has to exit is not part of the timeout.
 //
 // The service counts as down meanwhile. Processes that a program leaves behind are killed after
 // every attempt, unless they were started through su.
 //
-// isPrompt reports that attempt is a request, which ends with its context.
-func (l lane) within(ctx context.Context, timeout time.Duration, isPrompt bool, attempt func(context.Context) Result) Result {
+// isPrompt reports that try sends a request, which ends with its context.
+func (l lane) within(ctx context.Context, timeout time.Duration, isPrompt bool, try tryFunc) Result {
 	select {
 	case l <- struct{}{}:
 	case <-time.After(max(timeout, procgroup.EndTimeout)):
@@ -215,7 +246,7 @@ func (l lane) within(ctx context.Context, timeout time.Duration, isPrompt bool, 
 	defer cancel()
 	result := make(chan Result, 1)
 	go func() {
-		result <- attempt(ctx)
+		result <- try(ctx)
 		<-l
 	}()
 	abandoned := ctx.Done()
@@ -226,7 +257,7 @@ func (l lane) within(ctx context.Context, timeout time.Duration, isPrompt bool, 
 	case r := <-result:
 		// A failure after the deadline, such as "signal: terminated", is only an effect of the
 		// timeout. On its own host, a connection times out only if the listen queue is full.
-		if r.Kind == Passed || !hasExpired(ctx) {
+		if r.HasPassed() || !hasExpired(ctx) {
 			return r
 		}
 	case <-abandoned:

@@ -5,15 +5,14 @@ import (
 	"time"
 
 	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/daemon/check/attempt"
 )
-
-// The number of results in a row that change the verdict about a server, as in the agent.
-const failuresToDown, passesToUp = 3, 2
 
 // doubtUnanswered is the weakest doubt: it also follows a few lost packets. So only three failed
 // checks take a server out, as they would in its own agent.
 const doubtUnanswered = "the agent may be cut off"
 
+// doubtFailed is the doubt about a member that the agent reports as failed.
 const doubtFailed = "the member has failed"
 
 // claim is what the tags of a member say about a service.
@@ -44,64 +43,88 @@ func claimOf(m Member, service string) (claim, netip.AddrPort) {
 	return down, addr
 }
 
-// entry is a server that a trusted view has shown alive.
+// entry is a server that a trusted view has shown alive. Its exported fields are stored.
 type entry struct {
 	Server
 	Gossip netip.AddrPort
-	Claim  claim     // the latest
-	Left   bool      // or was pruned
-	Seen   time.Time // when a trusted view last showed the member alive
-	Needed time.Time // when it was last listed or seen
-	Passes bool      // the verdict of the checks; before their first result, that of its own agent
+	// Claim is from the latest view that had the member. Change it only with believe.
+	Claim claim
+	// Left reports that the member has left or was pruned, and has not been alive since.
+	Left bool
+	// Seen is when a trusted view last showed the member alive.
+	Seen time.Time
+	// Needed is when the server was last listed or seen. The entry is removed ForgetAfter later.
+	Needed time.Time
+	// Passes is the verdict of the checks. Before their first result, it is that of the server's
+	// own agent.
+	Passes bool
+	// WasBusy reports that the server was kept for its late responses when its agent last announced
+	// it as down. It is set only while Claim is down.
+	WasBusy bool `json:",omitzero"`
 
-	listedAt   time.Time // when it was last listed, or kept in an outage
-	connection int       // of the last view that had the member
-	doubt      string    // why Claim may be outdated; empty if it is current
-	settled    bool      // a result has decided
-	against    int       // results in a row that contradict Passes
-	failure    string    // of the check that made Passes false
-	isSuspect  bool      // its member is
-	early      attempt   // the latest since the member was last reported as failed
+	// listedAt is when the server was last listed, or kept in an outage. It is zero for a server that
+	// must not return if the others go down.
+	listedAt time.Time
+	// connection is View.Connection of the last view that had the member.
+	connection int
+	// doubt is why Claim may be outdated. It is empty if Claim is current.
+	doubt string
+	// isSuspect reports that the member is alive, but has missed a probe.
+	isSuspect bool
 
-	watch  *stopwatch // nil unless the server is timed
-	isBusy bool       // it is announced as down, but may only have a queue
-	// usedAt is the last update that found it in List.Last, and addedAt the first of those in a row.
-	// addedAt is zero for the servers of the first list.
+	// settled reports that a result has decided since the last call of believe.
+	settled bool
+	// against counts the results in a row that contradict Passes. It is less than
+	// attempt.FailuresToDown.
+	against int
+	// failure is the result that has made Passes false. It is the zero value while Passes is true,
+	// and if only the claim has made Passes false.
+	failure attempt.Result
+	// early is the latest result since the member was last reported as failed, and earlyAt is when
+	// its attempt ended. earlyAt is zero without such a result.
+	early   attempt.Result
+	earlyAt time.Time
+
+	// watch is set exactly if the entry is in List.timed.
+	watch *stopwatch
+	// isBusy reports that the server seems down, but may only have a queue. It requires watch.
+	isBusy bool
+	// usedAt is the last update that found the server in List.Last, and addedAt the first of those in
+	// a row. addedAt is zero for the servers of the first list.
 	usedAt, addedAt time.Time
-}
-
-// attempt is the result of one check of a server.
-type attempt struct {
-	at      time.Time // when it ended; zero if there is none
-	failure error
 }
 
 // believe takes c as the truth, until a check has a result.
 func (e *entry) believe(c claim) {
-	e.Claim, e.Passes = c, c == up
-	e.settled, e.against, e.failure = false, 0, ""
+	e.Claim = c
+	e.Passes = c == up
+	e.WasBusy = false
+	e.settled = false
+	e.against = 0
+	e.failure = attempt.Result{}
 }
 
 // record applies the result of a check, and reports whether it has given a new verdict.
-//
-// For a failed member, or in a doubtful view, the first result decides immediately.
-func (e *entry) record(failure error) bool {
-	passed, needed := failure == nil, failuresToDown
-	if passed {
-		needed = passesToUp
-	}
-	e.against++
-	if passed == e.Passes {
+func (e *entry) record(r attempt.Result) bool {
+	if r.HasPassed() == e.Passes {
 		e.against = 0
+	} else {
+		e.against++
 	}
+	needed := attempt.FailuresToDown
+	if r.HasPassed() {
+		needed = attempt.PassesToUp
+	}
+	// If the member has failed, or the view is doubtful, the host may be dead, and must not get
+	// requests for two more checks.
 	decidesAlone := !e.settled && e.doubt != doubtUnanswered
 	if !decidesAlone && e.against < needed {
 		return false
 	}
-	e.Passes, e.settled, e.against, e.failure = passed, true, 0, ""
-	if !passed {
-		e.failure = failure.Error()
-	}
+	e.Passes = r.HasPassed()
+	e.failure = r
+	e.settled = true
+	e.against = 0
 	return true
 }
 
@@ -109,26 +132,57 @@ func (e *entry) record(failure error) bool {
 // host would keep it listed until the timeout. The next result still decides alone: the server may
 // have stopped or recovered since.
 func (e *entry) recordEarly(now time.Time) {
-	isRecent := now.Sub(e.early.at) < resultAgeMax
-	if !e.settled && isRecent && e.early.failure != nil {
-		e.Passes, e.failure = false, e.early.failure.Error()
+	isRecent := now.Sub(e.earlyAt) < resultAgeMax
+	if !e.settled && isRecent && !e.early.HasPassed() {
+		e.Passes = false
+		e.failure = e.early
 	}
-	e.early = attempt{}
+	e.forgetEarly()
+}
+
+func (e *entry) forgetEarly() {
+	e.early = attempt.Result{}
+	e.earlyAt = time.Time{}
 }
 
 // wantsCheck reports whether the server must be checked, although the result may not count yet.
 func (e *entry) wantsCheck() bool { return e.needsCheck() || (e.isSuspect && e.Claim == up) }
 
-// needsCheck reports whether only a check can tell that the server works. A deploy ends its drain
-// by itself, and a load balancer that is cut off would never see that.
+// needsCheck reports whether only a check can tell that the server works.
 func (e *entry) needsCheck() bool {
-	mayHaveReturned := e.Claim == deploying && !e.Left
-	return e.doubt != "" && (e.Claim == up || mayHaveReturned)
+	switch {
+	case e.doubt == "":
+		return false
+	case e.Claim == up:
+		return true
+	case e.Left:
+		// It was out when its operator retired it.
+		return false
+	}
+	// A deploy ends its drain, and a peak its queue, without an operator. If the server's agent has
+	// died or is cut off, the load balancer would never see that.
+	return e.Claim == deploying || e.WasBusy
 }
 
-// isSick reports whether a check has taken the server out, and not a drain.
-func (e *entry) isSick() bool { return !e.Passes && (e.Claim == up || e.Claim == down) }
+// seemsDown reports whether a queue may have made the server fail the check that decides about it:
+// that of its agent, or that of the load balancer in its place.
+func (e *entry) seemsDown() bool {
+	if e.Passes {
+		return false
+	}
+	// An announcement does not say how the check has failed.
+	return e.Claim == down || (e.Claim == up && e.failure.Kind == attempt.Slow)
+}
 
+// isWitness reports whether the server can show how long those take that count as working.
+func (e *entry) isWitness() bool { return !e.isDrained() && !e.seemsDown() }
+
+func (e *entry) isDrained() bool { return e.Claim == drained || e.Claim == deploying }
+
+// isSick reports whether a check has taken the server out, and not a drain.
+func (e *entry) isSick() bool { return !e.Passes && !e.isDrained() }
+
+// isReserve reports whether the server counts as retired.
 func (e *entry) isReserve(now time.Time) bool {
 	return e.Left || now.Sub(e.Seen) >= ReserveAfter
 }
@@ -136,10 +190,10 @@ func (e *entry) isReserve(now time.Time) bool {
 // verdict describes the results of the checks.
 func (e *entry) verdict() string {
 	switch {
-	case !e.settled && e.failure == "":
+	case !e.settled && e.failure.HasPassed():
 		return "the check has no result yet"
 	case e.Passes:
 		return "its check passes"
 	}
-	return "its check fails: " + e.failure
+	return "its check fails: " + e.failure.Err.Error()
 }

@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/sim/testutil"
 )
 
 var (
-	start   = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	errSick = errors.New("status 503")
+	start  = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	sick   = attempt.Result{Kind: attempt.Failed, Err: errors.New("status 503")}
+	passed = attempt.Result{}
 
 	tagsOf = map[string]map[string]string{
 		"up":        {"port_http": "80"},
@@ -111,9 +113,9 @@ func play(t *testing.T, l *List, steps []step) {
 			if l.Unchecked {
 				t.Errorf("step %d: %s is checked", i, server.Name)
 			}
-			var failure error
+			var failure attempt.Result
 			if strings.Contains(s.sick, server.Name) {
-				failure = errSick
+				failure = sick
 			}
 			l.Record(now, server.Name, server.Addr, failure)
 		}

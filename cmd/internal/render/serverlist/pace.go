@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 // This file tells a server that is busy from one that is broken.
@@ -11,7 +13,8 @@ import (
 // A check waits in the same queue as the requests, so in a traffic peak it times out on servers that
 // work. Their agents cannot know how the other servers are doing, but the load balancer can. When a
 // listed server is announced as down, the list times a check of that server and of a few others. The
-// server stays while it is late, but not much later than the quickest of them.
+// server stays while it is late, but not much later than the quickest of them. The same goes for a
+// server whose agent is away, if the load balancer's check times out in its place.
 //
 // Agents and releases still count a late response as a failure. Each alternative makes some
 // other case worse:
@@ -20,12 +23,8 @@ import (
 //   - If timeouts could remove only a minority, one hung server out of two would stay listed.
 //   - If a server tested the others before marking itself down, a rollback would have to wait, and
 //     the servers would need to connect to each other.
-//
-// A slow server that was removed returns if the others slow down within the next 15 s.
 
 const (
-	// Patience is the time limit of a timed check.
-	Patience = 30 * time.Second
 	// outlierFactor is how many times slower than the others a busy server can be. Queues grow at
 	// different rates: with 10 % less capacity, a server's wait is twice as long at 115 % load.
 	outlierFactor = 4
@@ -44,46 +43,62 @@ const (
 
 // stopwatch has the timed checks of one server.
 type stopwatch struct {
-	nextAt    time.Time     // when the attempt that has no result yet begins
-	took      time.Duration // the latest attempt; 0 without one
+	// nextAt is when the attempt that has no result yet begins. It can be in the future.
+	nextAt time.Time
+	// hasResult reports that an attempt has ended. The other fields are zero until then.
 	hasResult bool
-	hasFailed bool      // in the latest attempt
-	lateAt    time.Time // the end of the last attempt that passed late
+	// took and hasFailed describe the latest attempt.
+	took      time.Duration
+	hasFailed bool
+	// lateAt is the end of the last attempt that passed after lateAfter or more, or zero.
+	lateAt time.Time
 }
 
 // wait returns how long the server takes to respond, at least.
 func (s *stopwatch) wait(now time.Time) time.Duration { return max(s.took, now.Sub(s.nextAt)) }
 
-// mayBeBusy reports whether a queue can explain why the server is announced as down. Its agent needs
-// some seconds to notice that the queue has gone.
+// mayBeBusy reports whether a queue can explain why the server seems down.
 func (s *stopwatch) mayBeBusy(now time.Time) bool {
-	isLate := now.Sub(s.nextAt) >= lateAfter || now.Sub(s.lateAt) < recoverWithin
-	return !s.hasResult || (!s.hasFailed && isLate)
+	if !s.hasResult {
+		return true
+	}
+	isWaiting := now.Sub(s.nextAt) >= lateAfter
+	// Its agent needs some seconds to notice that the queue has gone.
+	wasJustLate := now.Sub(s.lateAt) < recoverWithin
+	return !s.hasFailed && (isWaiting || wasJustLate)
 }
+
+// paceMax limits the remembered pace. A longer one would keep no further server, but would be
+// remembered for minutes.
+const paceMax = attempt.BusyMax / outlierFactor
 
 // pace is the time in which the quickest server of a service has recently responded.
 type pace struct {
-	wait time.Duration
-	at   time.Time
+	wait time.Duration // at most paceMax
+	at   time.Time     // when wait was valid
 }
 
 func (p *pace) get(now time.Time) time.Duration { return max(0, p.wait-now.Sub(p.at)/paceDecay) }
 
 func (p *pace) note(now time.Time, wait time.Duration) {
-	// A longer wait would keep no further server, but would be remembered for minutes.
-	p.wait, p.at = min(max(wait, p.get(now)), Patience/outlierFactor), now
+	p.wait = min(max(wait, p.get(now)), paceMax)
+	p.at = now
 }
 
-// RecordTime notes the result of a check of a server in [Result.Time]; failure is nil for a pass.
-func (l *List) RecordTime(now time.Time, name string, addr netip.AddrPort, took time.Duration, failure error) {
+// RecordTime notes the result of a check of a server in [Result.Time].
+func (l *List) RecordTime(now time.Time, name string, addr netip.AddrPort, took time.Duration, r attempt.Result) {
 	e := l.Known[name]
 	if e == nil || e.Addr != addr || e.watch == nil {
+		// The server has moved or recovered while the check ran.
 		return
 	}
 	w := e.watch
 	w.nextAt = now.Add(max(0, resultAgeMax-took))
-	w.took, w.hasResult, w.hasFailed = took, true, failure != nil
-	if failure != nil {
+	w.hasResult = true
+	w.took = took
+	w.hasFailed = !r.HasPassed()
+	if w.hasFailed {
+		// An error, early or late, says nothing about the queues.
 		return
 	}
 	if took >= lateAfter {
@@ -103,7 +118,7 @@ func (l *List) MayBeDead(name string) bool {
 // together are no excuse for each other.
 func (l *List) quickest(now time.Time) (wait time.Duration, exists bool) {
 	for _, e := range l.timed {
-		counts := e.watch.hasResult && (e.Claim == up || !e.watch.hasFailed)
+		counts := e.watch.hasResult && (e.isWitness() || !e.watch.hasFailed)
 		if w := e.watch.wait(now); counts && (!exists || w < wait) {
 			wait, exists = w, true
 		}
@@ -111,15 +126,21 @@ func (l *List) quickest(now time.Time) (wait time.Duration, exists bool) {
 	return wait, exists
 }
 
-// markBusy sets isBusy of all entries, and returns the servers to time. A server that has left
-// the list returns only after a response.
+// markBusy sets isBusy of all entries, and returns the servers to time.
 func (l *List) markBusy(now time.Time) (timed []Server) {
 	hasNewcomer := l.chooseTimed(now)
 	limit := l.waitMax(now, hasNewcomer)
 	for _, e := range l.timed {
-		mayBeUsed := e.Claim == down && (e.usedAt.Equal(now) || e.watch.hasResult)
-		e.isBusy = mayBeUsed && e.watch.mayBeBusy(now) && e.watch.wait(now) < limit
 		timed = append(timed, e.Server)
+		// A server that has left the list returns only after a response.
+		mayBeUsed := e.usedAt.Equal(now) || e.watch.hasResult
+		isInTime := e.watch.mayBeBusy(now) && e.watch.wait(now) < limit
+		e.isBusy = e.seemsDown() && mayBeUsed && isInTime
+		// Without a late pass, the server may be down for a reason that only its agent can see.
+		hasPassedLate := !e.watch.lateAt.IsZero()
+		if e.isBusy && hasPassedLate && e.Claim == down {
+			e.WasBusy = true
+		}
 	}
 	return timed
 }
@@ -131,8 +152,8 @@ func (l *List) waitMax(now time.Time, hasNewcomer bool) time.Duration {
 	switch {
 	case exists:
 		return limit
-	case slices.ContainsFunc(l.timed, func(e *entry) bool { return e.Claim == up }):
-		return Patience // the first response decides
+	case slices.ContainsFunc(l.timed, (*entry).isWitness):
+		return attempt.BusyMax // the first response decides
 	case hasNewcomer:
 		// The others may have carried its load. It must not get all requests in turn.
 		return max(limit, recoverWithin)
@@ -140,45 +161,63 @@ func (l *List) waitMax(now time.Time, hasNewcomer bool) time.Duration {
 	return limit
 }
 
-// chooseTimed sets l.timed to the servers in use that are announced as down. If there are any, it
-// adds some announced servers. hasNewcomer reports that it has left one out because it has no queue yet.
+// chooseTimed sets l.timed to the servers in use that seem down. If there are any, it adds some
+// witnesses. hasNewcomer reports that it has left one out because it has no queue yet.
 func (l *List) chooseTimed(now time.Time) (hasNewcomer bool) {
-	var suspects, witnesses []*entry
+	var late, witnesses []*entry
 	hasSpare := false
 	for _, e := range l.inUse(now) {
 		switch {
-		case e.Claim == down:
-			suspects = append(suspects, e)
-		case e.Claim == up && e.Tags["weight"] == "0":
+		case e.seemsDown():
+			late = append(late, e)
+		case !e.isWitness():
+			// It is drained, and leaves the list with this update.
+		case e.Tags["weight"] == "0":
 			hasSpare = true // it gets no requests, so it is quick in any peak
-		case e.Claim == up && now.Sub(e.addedAt) < warmUp:
+		case now.Sub(e.addedAt) < warmUp:
 			hasNewcomer = true
-		case e.Claim == up && len(witnesses) < witnessesMax:
+		case len(witnesses) < witnessesMax:
 			witnesses = append(witnesses, e)
 		}
 	}
 	for _, e := range l.timed {
-		// Its removal may overload the others, and then it is needed again.
-		wasJustRemoved := !e.usedAt.Equal(now) && now.Sub(e.usedAt) < togetherWithin && l.Known[e.Name] == e
-		if wasJustRemoved && e.Claim == down && !e.Left && !e.watch.hasFailed {
-			suspects = append(suspects, e)
+		if l.mayBeNeededAgain(now, e) {
+			late = append(late, e)
 		}
 	}
+	if len(late) == 0 {
+		witnesses = nil // there is nothing to compare them with
+	}
+	l.setTimed(now, append(late, witnesses...))
+	// A spare replaces a single server that hangs without delay.
+	return hasNewcomer || (hasSpare && len(late) > 1)
+}
+
+// mayBeNeededAgain reports whether a timed server has just been removed only for being slow. Its
+// removal may overload the others, and then it is no slower than they are.
+func (l *List) mayBeNeededAgain(now time.Time, e *entry) bool {
+	if l.Known[e.Name] != e || e.Left {
+		return false
+	}
+	wasJustRemoved := !e.usedAt.Equal(now) && now.Sub(e.usedAt) < togetherWithin
+	return wasJustRemoved && e.seemsDown() && !e.watch.hasFailed
+}
+
+// setTimed replaces l.timed. Entries that were timed before keep their stopwatches.
+func (l *List) setTimed(now time.Time, timed []*entry) {
 	previous := make(map[*entry]*stopwatch, len(l.timed))
 	for _, e := range l.timed {
-		previous[e], e.watch, e.isBusy = e.watch, nil, false
+		previous[e] = e.watch
+		e.watch = nil
+		e.isBusy = false
 	}
-	l.timed = nil
-	if len(suspects) > 0 {
-		l.timed = append(suspects, witnesses...)
-	}
-	for _, e := range l.timed {
-		if e.watch = previous[e]; e.watch == nil {
+	l.timed = timed
+	for _, e := range timed {
+		e.watch = previous[e]
+		if e.watch == nil {
 			e.watch = &stopwatch{nextAt: now}
 		}
 	}
-	// A spare replaces a single server that hangs without delay.
-	return hasNewcomer || (hasSpare && len(suspects) > 1)
 }
 
 // inUse returns the entries of l.Last that can be timed, and notes when each was added.
@@ -192,9 +231,11 @@ func (l *List) inUse(now time.Time) (entries []*entry) {
 			continue
 		}
 		if !e.usedAt.Equal(l.usedAt) {
+			// The previous update did not find it in the list.
 			e.addedAt = now
 		}
-		e.usedAt, entries = now, append(entries, e)
+		e.usedAt = now
+		entries = append(entries, e)
 	}
 	l.usedAt = now
 	return entries

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/sim/testutil"
 )
 
@@ -101,7 +102,7 @@ func (s *site) brokenPromise(m *machine, listed bool) string {
 			active++
 		}
 	}
-	isCurrent, isSteady := m.gossiped.isAlive(), m.steady >= failuresToDown
+	isCurrent, isSteady := m.gossiped.isAlive(), m.steady >= attempt.FailuresToDown
 	switch {
 	case isCurrent && listed != shows("up"):
 		return "the list contradicts a trusted view"
@@ -139,9 +140,9 @@ func tryRandomSite(t *testing.T, r *rand.Rand) {
 		v, hadServers := s.view(), len(l.Last) > 0
 		first := l.Update(now, v)
 		for _, server := range first.Check {
-			var failure error
+			var failure attempt.Result
 			if s.machines[server.Name[0]-'a'].isSick {
-				failure = errSick
+				failure = sick
 			}
 			l.Record(now, server.Name, server.Addr, failure)
 		}

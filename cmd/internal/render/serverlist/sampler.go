@@ -1,14 +1,12 @@
 package serverlist
 
 import (
-	"errors"
 	"net/netip"
 	"slices"
 	"time"
-)
 
-// A warning about a single server clears within about 20 s of the fix. If you have fixed many
-// servers, restart the unit to clear their warnings immediately.
+	"serf/cmd/internal/daemon/check/attempt"
+)
 
 // failuresToWarn is the number of failures in a row after which a server is reported. After the
 // first, the server's own agent may be about to announce an outage.
@@ -25,33 +23,37 @@ type Sampler struct {
 	// connections without a login, and a load balancer must not be blocked by all servers.
 	FirstOnly bool
 
-	samples      []*sample // of the last Update, in its order
-	byName       map[string]*sample
-	dueAt        time.Time
-	current      *sample // its attempt is in progress
-	wasRetest    bool    // the last attempt was for a server that had been reported
-	hasResult    bool    // there was a result since the first server has changed
+	// samples are the servers of the last Update, in its order.
+	samples []*sample
+	// byName has all samples, and the known servers that have left the list since they were samples.
+	byName map[string]*sample
+	// dueAt is the earliest start of the next attempt. It is zero if that must not wait.
+	dueAt time.Time
+	// current is the sample whose attempt is in progress, or nil. It is one of samples.
+	current *sample
+	// wasRetest reports that the last attempt was for a server that had been reported.
+	wasRetest bool
+	// hasResult reports that there was a result since the first server has changed.
+	hasResult bool
+	// isCheckWrong is set while any of samples counts, and until another server passes.
 	isCheckWrong bool
 }
 
 // sample is a server with its latest results.
 type sample struct {
-	name     string
-	addr     netip.AddrPort
-	isLocal  bool
-	testedAt time.Time // zero if it has not been tested
-	failures int       // in a row, since it entered the list
-	failure  error     // of the latest attempt, even from before it left the list
-	counts   bool      // failure makes the check wrong
+	name    string
+	addr    netip.AddrPort
+	isLocal bool
+	// failures counts the failures in a row since the server entered the list.
+	failures int
 
-	hasResult bool // even from before it left the list
+	// The other fields outlast the server's absence from the list.
+	testedAt  time.Time // the start of the latest attempt; zero if it must be tested first
+	hasResult bool
+	result    attempt.Result // of the latest attempt; the zero value without one
+	// counts reports that result makes the check wrong. It is set only for a failure.
+	counts bool
 }
-
-// Unreached is the failure of an attempt if the server's port does not accept connections.
-type Unreached struct{ Err error }
-
-func (u Unreached) Error() string { return u.Err.Error() }
-func (u Unreached) Unwrap() error { return u.Err }
 
 // SampleFailure is an announced server that keeps failing the check.
 type SampleFailure struct {
@@ -65,35 +67,46 @@ func (s *Sampler) Update(now time.Time, l *List, servers []Server, self string) 
 	if s.FirstOnly {
 		servers = servers[:min(len(servers), 1)]
 	}
-	previous, known := s.samples, s.byName
-	s.samples, s.byName = nil, make(map[string]*sample, len(servers))
+	previous := s.samples
+	known := s.byName
+	s.samples = nil
+	s.byName = make(map[string]*sample, len(servers))
 	for _, server := range servers {
 		e := known[server.Name]
 		if e == nil || e.addr != server.Addr {
 			e = &sample{name: server.Name, addr: server.Addr}
 		}
 		e.isLocal = server.Name == self
-		s.samples, s.byName[e.name] = append(s.samples, e), e
+		s.samples = append(s.samples, e)
+		s.byName[e.name] = e
 		// An attempt at the start of a cut fails seconds before the agent's probes do. If that
 		// counted immediately, the servers behind the cut would not be checked early.
-		e.counts = e.counts || (e.failure != nil && now.Sub(e.testedAt) >= s.Interval/2)
+		if !e.result.HasPassed() && now.Sub(e.testedAt) >= s.Interval/2 {
+			e.counts = true
+		}
 		s.isCheckWrong = s.isCheckWrong || e.counts
 	}
 	for name, e := range known { //order-free: each entry is handled by itself
 		if s.byName[name] == nil && l.Known[name] != nil {
 			// A firewall outlasts a deploy, so the check is wrong again when this server returns.
 			// But the server may also have been down, so it is reported only after new failures.
-			s.byName[name] = &sample{name: name, addr: e.addr, testedAt: e.testedAt, failure: e.failure, counts: e.counts, hasResult: e.hasResult}
+			absent := *e
+			absent.failures = 0
+			s.byName[name] = &absent
 		}
 	}
 	if s.current != nil && s.byName[s.current.name] != s.current {
+		// The server has left the list or has moved, so its attempt may fail for that reason.
 		s.current = nil
 	}
 	hasNewFirst := len(s.samples) > 0 && (len(previous) == 0 || previous[0] != s.samples[0])
 	if hasNewFirst && !s.isCheckWrong {
 		// The earlier results may all be from servers that have gone, so this one must not wait.
-		s.dueAt, s.samples[0].testedAt, s.hasResult = time.Time{}, time.Time{}, false
+		s.dueAt = time.Time{}
+		s.samples[0].testedAt = time.Time{}
+		s.hasResult = false
 	}
+	s.check()
 }
 
 // Next returns the server to check now, if an attempt is due.
@@ -102,7 +115,9 @@ func (s *Sampler) Next(now time.Time) (_ Server, isDue bool) {
 		return Server{}, false
 	}
 	e := s.choose()
-	s.current, s.dueAt, s.wasRetest = e, now.Add(s.Interval), e.isReported()
+	s.current = e
+	s.dueAt = now.Add(s.Interval)
+	s.wasRetest = e.isReported()
 	e.testedAt = now
 	return Server{Name: e.name, Addr: e.addr}, true
 }
@@ -113,7 +128,7 @@ func (s *Sampler) Next(now time.Time) (_ Server, isDue bool) {
 func (s *Sampler) choose() *sample {
 	rank := func(e *sample) int {
 		switch {
-		case e.failure != nil && !e.isReported():
+		case !e.result.HasPassed() && !e.isReported():
 			return 0
 		case e.isReported() != s.wasRetest:
 			return 1
@@ -130,25 +145,32 @@ func (s *Sampler) choose() *sample {
 
 func (e *sample) isReported() bool { return e.failures >= failuresToWarn }
 
-// Record notes the result for a server that Next has returned; failure is nil for a pass. It
-// reports whether the result counts. It does not if the server has left the list meanwhile.
-func (s *Sampler) Record(server Server, failure error) bool {
+// Record notes the result for a server that Next has returned. It reports whether the result
+// counts. It does not if the server has left the list meanwhile.
+func (s *Sampler) Record(server Server, r attempt.Result) bool {
 	e := s.current
 	if e == nil || e.name != server.Name || e.addr != server.Addr {
 		return false
 	}
-	e.counts = failure != nil && (e.failure != nil || !s.hasResult)
-	s.current, s.hasResult = nil, true
-	e.failure, e.hasResult = failure, true
-	e.failures++
-	if failure == nil {
+	if r.HasPassed() {
 		e.failures = 0
+		e.counts = false
+	} else {
+		e.failures++
+		// A single failure after passes may be the start of a cut; see Update.
+		e.counts = !e.result.HasPassed() || !s.hasResult
 	}
+	e.result = r
+	e.hasResult = true
+	s.current = nil
+	s.hasResult = true
 	// No firewall blocks the local server, so its pass says nothing about the others.
-	if failure == nil && (!e.isLocal || len(s.samples) == 1) {
+	speaksForOthers := !e.isLocal || len(s.samples) == 1
+	if r.HasPassed() && speaksForOthers {
 		s.isCheckWrong = slices.ContainsFunc(s.samples, func(e *sample) bool { return e.counts })
 	}
 	s.isCheckWrong = s.isCheckWrong || e.counts
+	s.check()
 	return true
 }
 
@@ -158,12 +180,12 @@ func (s *Sampler) Record(server Server, failure error) bool {
 func (s *Sampler) IsCheckWrong() bool { return s.isCheckWrong }
 
 // OnlyReached returns the name of the server that was reached in its latest attempt, if there are
-// others and all of them were [Unreached]. Otherwise it returns "". Other failures do not count,
+// others and all of them were unreached. Otherwise it returns "". Other failures do not count,
 // because a server may deny its health path to other hosts, and still serve their requests.
 func (s *Sampler) OnlyReached() string {
 	var reached *sample
 	for _, e := range s.samples {
-		if _, isUnreached := errors.AsType[Unreached](e.failure); isUnreached {
+		if e.result.IsUnreached() {
 			continue
 		}
 		if reached != nil {
@@ -181,7 +203,7 @@ func (s *Sampler) OnlyReached() string {
 func (s *Sampler) Failures() (failures []SampleFailure) {
 	for _, e := range s.samples {
 		if e.isReported() {
-			failures = append(failures, SampleFailure{e.name, e.failure})
+			failures = append(failures, SampleFailure{e.name, e.result.Err})
 		}
 	}
 	return failures

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/sim/testutil"
 )
 
@@ -15,11 +16,11 @@ type sampling struct {
 	list List
 	view string
 	now  time.Time
-	err  error // of a server that fails
+	err  attempt.Result // of a server that fails
 }
 
 func newSampling(t *testing.T, view string) *sampling {
-	s := &sampling{Sampler: Sampler{Interval: 10 * time.Second}, t: t, list: List{Service: "http"}, now: start, err: errSick}
+	s := &sampling{Sampler: Sampler{Interval: 10 * time.Second}, t: t, list: List{Service: "http"}, now: start, err: sick}
 	s.see(view)
 	return s
 }
@@ -38,7 +39,7 @@ func (s *sampling) wantTurns(want, failing string) {
 		s.see(s.view)
 		if server, isDue := s.Next(s.now); isDue {
 			got += server.Name
-			s.Record(server, map[bool]error{true: s.err}[strings.Contains(failing, server.Name)])
+			s.Record(server, map[bool]attempt.Result{true: s.err}[strings.Contains(failing, server.Name)])
 		}
 	}
 	testutil.Want(s.t, "turns", got, want)
@@ -62,7 +63,7 @@ func TestServersAreSampledInTurn(t *testing.T) {
 
 func TestOnlyAFirewallLeavesOneReachedServer(t *testing.T) {
 	s := newSampling(t, "a b")
-	s.err = Unreached{errSick}
+	s.err = attempt.Result{Kind: attempt.Unreachable, Err: sick.Err}
 	s.wantTurns("aa", "ab")
 	testutil.Want(t, "before its test", s.OnlyReached(), "")
 	s.wantTurns("abb", "ab")
@@ -111,7 +112,7 @@ func TestStartOfACutDoesNotMakeTheCheckWrong(t *testing.T) {
 	s := newSampling(t, "a b")
 	s.wantTurns("a", "")
 	server, _ := s.Next(s.now)
-	s.Record(server, errSick)
+	s.Record(server, sick)
 	for _, view := range []string{"a b", "unanswered a b", "unanswered a b"} {
 		s.now = s.now.Add(3 * time.Second)
 		s.see(view)
@@ -122,7 +123,7 @@ func TestStartOfACutDoesNotMakeTheCheckWrong(t *testing.T) {
 func TestFirstResultCountsImmediately(t *testing.T) {
 	s := newSampling(t, "a b")
 	server, _ := s.Next(s.now)
-	s.Record(server, errSick)
+	s.Record(server, sick)
 	s.want(true, "")
 }
 
@@ -162,7 +163,7 @@ func TestLocalServerDoesNotClearAWrongCheck(t *testing.T) {
 func TestNewFirstServerIsSampledImmediately(t *testing.T) {
 	s := newSampling(t, "b")
 	s.Next(s.now)
-	s.Record(s.list.Last[0], nil)
+	s.Record(s.list.Last[0], passed)
 	s.see("a b")
 	server, _ := s.Next(s.now)
 	testutil.Want(t, "server", server.Name, "a")
@@ -183,7 +184,7 @@ func TestResultsEndWithTheirServer(t *testing.T) {
 		s.wantTurns("aa", "a")
 		server, _ := s.Next(s.now)
 		s.see(view)
-		testutil.Want(t, view+": the result counts", s.Record(server, errSick), false)
+		testutil.Want(t, view+": the result counts", s.Record(server, sick), false)
 		testutil.Want(t, view+": reported", len(s.Failures()), 0)
 	}
 	s := newSampling(t, "a b")

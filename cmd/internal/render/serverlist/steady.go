@@ -44,8 +44,11 @@ func extend(updatedAt, now time.Time, times ...*time.Time) {
 // Last. The rules for busy and awaited servers count seconds, so they need each update.
 func (l *List) isRepeated(now time.Time, previous []Server, r Result) bool {
 	isSame := func(a, b Server) bool { return a.Name == b.Name && a.Addr == b.Addr }
-	return len(r.Changes) == 0 && len(r.Time) == 0 && len(r.Awaited) == 0 && slices.EqualFunc(previous, l.Last, isSame) &&
-		now.After(l.updatedAt) // otherwise the times that an earlier update has set would seem renewed
+	isUnchanged := len(r.Changes) == 0 && slices.EqualFunc(previous, l.Last, isSame)
+	countsSeconds := len(r.Time) > 0 || len(r.Awaited) > 0
+	// In a second update at the same time, the times that only the first has set would seem renewed.
+	isLater := now.After(l.updatedAt)
+	return isUnchanged && !countsSeconds && isLater
 }
 
 func (l *List) steadyFor(now time.Time) time.Duration {
@@ -90,5 +93,5 @@ func (h *Hosts) Extend(now time.Time) {
 // IsSteady reports whether further updates with the same servers would change nothing, until Record
 // gets a failure.
 func (s *Sampler) IsSteady() bool {
-	return !slices.ContainsFunc(s.samples, func(e *sample) bool { return e.failure != nil && !e.counts })
+	return !slices.ContainsFunc(s.samples, func(e *sample) bool { return !e.result.HasPassed() && !e.counts })
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/sim/testutil"
 )
 
@@ -117,9 +118,9 @@ func compareWithLazy(t *testing.T, r *rand.Rand, eager rule, lazy *lazyRule) {
 		for range 1 + r.IntN(10) {
 			now = now.Add(interval)
 			for _, server := range updateBoth(t, now, v, eager, lazy).Check {
-				var failure error
+				var failure attempt.Result
 				if s.machines[server.Name[0]-'a'].isSick {
-					failure = errSick
+					failure = sick
 				}
 				eager.(*List).Record(now, server.Name, server.Addr, failure)
 				if lazy.rule.(*List).Record(now, server.Name, server.Addr, failure) {
@@ -153,7 +154,7 @@ func TestSamplerIsSteadyOnceAFailureCounts(t *testing.T) {
 	servers := l.Update(start, parseView("a b")).Samples
 	s.Update(start, l, servers, "")
 	now := start
-	for _, failure := range []error{nil, errSick} {
+	for _, failure := range []attempt.Result{passed, sick} {
 		testutil.Want(t, "steady without a failure", s.IsSteady(), true)
 		now = now.Add(s.Interval)
 		server, _ := s.Next(now)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/sim/testutil"
 )
 
@@ -29,25 +30,25 @@ func TestOnlySuspectsAreCheckedEarly(t *testing.T) {
 func TestRecentResultCountsWhenASuspectFails(t *testing.T) {
 	const failed = "a b,failed c"
 	for name, c := range map[string]struct {
-		during  string  // the view while the checks run
-		results []error // a second apart
+		during  string           // the view while the checks run
+		results []attempt.Result // a second apart
 		age     time.Duration
 		views   []string
 		want    string // the list, without a further result
 	}{
-		"dead host":          {results: []error{errSick}, age: resultAgeMax - 1, views: []string{failed}, want: "a c"},
-		"old result":         {results: []error{errSick}, age: resultAgeMax, views: []string{failed}, want: "a b c"},
+		"dead host":          {results: []attempt.Result{sick}, age: resultAgeMax - 1, views: []string{failed}, want: "a c"},
+		"old result":         {results: []attempt.Result{sick}, age: resultAgeMax, views: []string{failed}, want: "a b c"},
 		"no result yet":      {views: []string{failed}, want: "a b c"},
-		"crashed agent":      {results: []error{nil}, views: []string{failed}, want: "a b c"},
-		"latest has passed":  {results: []error{errSick, errSick, errSick, nil}, views: []string{failed}, want: "a b c"},
-		"latest has failed":  {results: []error{nil, nil, errSick}, views: []string{failed}, want: "a c"},
-		"only suspect":       {results: []error{errSick, errSick, errSick, errSick}, want: "a b c"},
-		"refuted":            {results: []error{errSick}, views: []string{"a b c"}, want: "a b c"},
-		"returned":           {results: []error{errSick}, views: []string{failed, "a b c"}, want: "a b c"},
-		"failed again":       {results: []error{errSick}, views: []string{failed, "a b c", failed}, want: "a b c"},
-		"new address":        {results: []error{errSick}, views: []string{"a b,@x c", "a b,@x,failed c"}, want: "a b c"},
-		"view is doubtful":   {results: []error{errSick}, views: []string{"doubtful " + failed}, want: "a c"},
-		"probes have failed": {during: "unanswered a b c", results: []error{errSick}, views: []string{failed}, want: "a c"},
+		"crashed agent":      {results: []attempt.Result{passed}, views: []string{failed}, want: "a b c"},
+		"latest has passed":  {results: []attempt.Result{sick, sick, sick, passed}, views: []string{failed}, want: "a b c"},
+		"latest has failed":  {results: []attempt.Result{passed, passed, sick}, views: []string{failed}, want: "a c"},
+		"only suspect":       {results: []attempt.Result{sick, sick, sick, sick}, want: "a b c"},
+		"refuted":            {results: []attempt.Result{sick}, views: []string{"a b c"}, want: "a b c"},
+		"returned":           {results: []attempt.Result{sick}, views: []string{failed, "a b c"}, want: "a b c"},
+		"failed again":       {results: []attempt.Result{sick}, views: []string{failed, "a b c", failed}, want: "a b c"},
+		"new address":        {results: []attempt.Result{sick}, views: []string{"a b,@x c", "a b,@x,failed c"}, want: "a b c"},
+		"view is doubtful":   {results: []attempt.Result{sick}, views: []string{"doubtful " + failed}, want: "a c"},
+		"probes have failed": {during: "unanswered a b c", results: []attempt.Result{sick}, views: []string{failed}, want: "a c"},
 	} {
 		l, now := &List{Service: "http"}, start
 		if c.during == "" {
@@ -69,9 +70,9 @@ func TestRecentResultCountsWhenASuspectFails(t *testing.T) {
 
 func TestFirstResultAfterTheReportStillDecidesAlone(t *testing.T) {
 	for _, c := range []struct {
-		early, next error
+		early, next attempt.Result
 		want        string
-	}{{errSick, nil, "a b"}, {nil, errSick, "a"}} {
+	}{{sick, passed, "a b"}, {passed, sick, "a"}} {
 		l, addr := &List{Service: "http"}, netip.AddrPortFrom(addrOf("b").Addr(), 80)
 		l.Update(start, parseView("a b,suspect"))
 		l.Record(start, "b", addr, c.early)

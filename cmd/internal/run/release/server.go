@@ -20,10 +20,7 @@ const (
 type Host struct {
 	Check Check
 	// Announced reports that the member announces the service as up.
-	Announced bool
-	// MayBeBusy reports that the check times out, but not that it hangs. A load balancer keeps such a server in a traffic
-	// peak, and its queue can outlast the drain.
-	MayBeBusy   bool
+	Announced   bool
 	Maintenance bool
 	// Obstacle is another reason why no script may start, such as a drain by "serf run".
 	Obstacle  string
@@ -104,15 +101,17 @@ type Server struct {
 	servedAt     time.Time // like announcedAt, but zero for a service that has never been announced
 	settledAt    time.Time // of the start, or the end of the last install or maintenance
 	announcedAt  time.Time // when the service was last seen announced as up
-	busyAt       time.Time // the same for Host.MayBeBusy
+	busyAt       time.Time // when Check.mayBeBusy was last seen
 	watchUntil   time.Time
 	lastError    string
 	restoredIn   Stamp // see Status
 
 	failedCheck                           bool   // see Status
-	wasBusy                               bool   // before the last script, which was that of a release
 	wantedWasDown                         bool   // here, before an install; see noteSuccess
 	rollback, failedVersion, servedDuring string // see Status
+
+	// wasBusy reports that the last script was that of a release, and began on a busy server.
+	wasBusy bool
 
 	effects ServerEffects
 }
@@ -139,7 +138,7 @@ func (s *Server) Observe(now time.Time, h Host) {
 	if h.Announced || s.host.Announced {
 		s.announcedAt, s.servedAt, s.servedDuring = now, now, cmp.Or(s.running(now), new(Notice)).Version
 	}
-	if h.MayBeBusy || s.host.MayBeBusy {
+	if h.Check.mayBeBusy() || s.host.Check.mayBeBusy() {
 		s.busyAt = now
 	}
 	s.host = h
@@ -315,7 +314,8 @@ func (s *Server) hasLapsed() bool {
 // one had them too. The fix for an overload passes its trial, and then also gets the requests of the
 // next server that installs. The command waits for such a server as for one that is starting.
 func (s *Server) isStillBusy() bool {
-	return s.wasBusy && s.host.MayBeBusy && s.state.Version != s.state.wanted()
+	isUncommitted := s.state.Version != s.state.wanted()
+	return s.wasBusy && s.host.Check.mayBeBusy() && isUncommitted
 }
 
 // isUnsteady reports whether the installed version has been down lately. One that crashes in a loop

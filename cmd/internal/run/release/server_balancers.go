@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 // Rule "Load balancers confirm drains".
@@ -20,9 +22,6 @@ const (
 	// confirmationTimeout is how long a drained server waits. A reload may take 30 s, and may have
 	// to wait for an earlier one.
 	confirmationTimeout = 45 * time.Second
-	// queueTimeMax is how long a drained server whose check times out may work off its queue. A load
-	// balancer lists no slower server.
-	queueTimeMax = 30 * time.Second
 	// notableWait is the wait after which Progress names the load balancer.
 	notableWait = 5 * time.Second
 )
@@ -131,16 +130,17 @@ func (s *Server) awaitReadiness(now time.Time) {
 // awaitDrain lets the job go on when -drain has passed since the last confirmation.
 func (s *Server) awaitDrain(now time.Time) {
 	j, c := s.job, &s.job.balancers
-	if j.mayBeBusy && !j.hasRun && !s.host.MayBeBusy && s.host.Check.failsSince(time.Time{}) {
+	isBroken := s.host.Check.failsSince(time.Time{}) && !s.host.Check.mayBeBusy()
+	if j.mayBeBusy && !j.hasRun && isBroken {
 		// It has turned out to hang, so its fix needs neither a load balancer nor a revert.
-		j.wasDown, j.skipsRevert = true, true
+		j.wasDown = true
+		j.skipsRevert = true
 	}
-	// A rollback from a version that hangs must not wait.
-	isUrgent := s.goesBack() && !j.isReverting && j.kind != undoing
-	mayHaveQueue := now.Sub(s.busyAt) < j.release.Drain && now.Sub(j.since) < max(j.release.Drain, queueTimeMax) && !isUrgent
+	mayHaveQueue := s.mayHaveQueue(now)
 	if !s.needsBalancers() {
 		c.round = nil
-		if now.Sub(s.announcedAt) >= j.release.Drain && now.Sub(c.confirmedAt) >= j.release.Drain && !mayHaveQueue {
+		hasDrained := now.Sub(s.announcedAt) >= j.release.Drain && now.Sub(c.confirmedAt) >= j.release.Drain
+		if hasDrained && !mayHaveQueue {
 			j.enter(now, storing)
 		}
 		return
@@ -148,7 +148,8 @@ func (s *Server) awaitDrain(now time.Time) {
 	// After the drain, the server asks again: a load balancer that has lost its agent meanwhile
 	// lists each server that passes its check.
 	isRepeat := !c.confirmedAt.IsZero()
-	if c.round == nil && isRepeat && (now.Sub(c.confirmedAt) < j.release.Drain || mayHaveQueue) {
+	mayHaveRequests := now.Sub(c.confirmedAt) < j.release.Drain || mayHaveQueue
+	if c.round == nil && isRepeat && mayHaveRequests {
 		return
 	}
 	if c.round == nil {
@@ -165,6 +166,20 @@ func (s *Server) awaitDrain(now time.Time) {
 	default:
 		c.round, c.confirmedAt = nil, now
 	}
+}
+
+// mayHaveQueue reports whether the drained server must still work off the requests of a peak.
+func (s *Server) mayHaveQueue(now time.Time) bool {
+	j := s.job
+	followsFailure := j.isReverting || j.kind == undoing
+	if s.goesBack() && !followsFailure {
+		// An operator rolls back, possibly from a version that hangs, and must not wait.
+		return false
+	}
+	wasJustBusy := now.Sub(s.busyAt) < j.release.Drain
+	// A load balancer lists no server with a longer queue.
+	isOverdue := now.Sub(j.since) >= max(j.release.Drain, attempt.BusyMax)
+	return wasJustBusy && !isOverdue
 }
 
 // askBalancers sends the open questions, or ends the job if one is refused after the deadline.

@@ -3,6 +3,8 @@ package release
 import (
 	"testing"
 	"time"
+
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 var (
@@ -164,22 +166,22 @@ func TestWayBackNeverWaitsForABalancer(t *testing.T) {
 
 func TestDrainOfABusyServerLastsWhileItsQueueMayRemain(t *testing.T) {
 	b := newBench(t, installedState(1))
-	b.isBroken, b.host.MayBeBusy = true, true
+	b.isBroken, b.failure = true, attempt.Slow
 	b.run(2 * time.Minute)
 	b.startDrain(releaseOf(2))
-	want(t, "the wait", b.awaitScript().Round(sec), queueTimeMax)
+	want(t, "the wait", b.awaitScript().Round(sec), attempt.BusyMax)
 }
 
 // A load balancer keeps a server whose check times out in a traffic peak.
 func TestBusyServerIsDrainedExceptInARollback(t *testing.T) {
 	for purpose, isDrained := range map[Purpose]bool{releaseOf(2).Purpose: true, ForRollback: false} {
 		b := newBench(t, installedState(1))
-		b.isBroken, b.host.MayBeBusy = true, true
+		b.isBroken, b.failure = true, attempt.Slow
 		b.run(2 * time.Minute)
 		r := releaseOf(2)
 		r.Purpose = purpose
 		b.startDrain(r)
-		b.host.MayBeBusy = false
+		b.isBroken = false
 		want(t, "the script has waited for the drain", b.awaitScript() >= r.Drain, isDrained)
 	}
 }

@@ -3,6 +3,8 @@ package release
 import (
 	"cmp"
 	"time"
+
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 // Check is the state of the check of a service, as in check.Status.
@@ -12,6 +14,8 @@ type Check struct {
 	// Problem is why the service is not up, or why the last attempt has failed.
 	Problem string
 	Paused  bool // that is the Problem
+	// Failure is the kind of the attempt in Problem. It is attempt.Passed without such an attempt.
+	Failure attempt.Kind
 	// PassedAt is the start of the last attempt that passed. FailedAt is the end of the last
 	// attempt that failed, and DownAt the end of the last one that left the service down.
 	PassedAt, FailedAt, DownAt time.Time
@@ -20,6 +24,10 @@ type Check struct {
 }
 
 func (c Check) passesSince(t time.Time) bool { return c.Up && c.Problem == "" && !c.PassedAt.Before(t) }
+
+// mayBeBusy reports that the check times out, and that the service is not known to hang. A load
+// balancer keeps such a server in a traffic peak, and its queue can outlast the drain.
+func (c Check) mayBeBusy() bool { return c.Failure == attempt.Slow }
 
 // failsSince is false for a service that has passed once, and needs another pass to be up.
 func (c Check) failsSince(t time.Time) bool {
@@ -34,14 +42,16 @@ const steadyTime = 2 * time.Minute
 type uptime struct {
 	firstUpAt time.Time // zero before that
 	downAt    time.Time // as in Check, after firstUpAt
-	excusedAt time.Time // see Server.isStillBusy
+	// excusedAt is the last Check.DownAt that does not count, because of Server.isStillBusy.
+	excusedAt time.Time
 }
 
 func (u *uptime) observe(now time.Time, c Check) {
 	if c.Up {
 		u.firstUpAt = cmp.Or(u.firstUpAt, now)
 	}
-	if !u.isStarting() && c.DownAt.After(u.firstUpAt) && c.DownAt.After(u.excusedAt) {
+	hasGoneDown := !u.isStarting() && c.DownAt.After(u.firstUpAt)
+	if hasGoneDown && c.DownAt.After(u.excusedAt) {
 		u.downAt = c.DownAt
 	}
 }

@@ -94,7 +94,7 @@ type job struct {
 	balancers         confirmation
 	isMarked, wasDown bool
 	skipsRevert       bool
-	mayBeBusy         bool // the server is down, and is marked only because of Host.MayBeBusy
+	mayBeBusy         bool // the server is down, and is marked only because of Check.mayBeBusy
 
 	hasRun       bool          // a script has begun
 	hasRunRecord bool          // that script installs the record

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 const sec = time.Second
@@ -39,6 +42,7 @@ type bench struct {
 	peers map[string]Reply
 
 	isBroken, isCheckHung, isDiskHung bool
+	failure                           attempt.Kind // of the check while isBroken; the zero value stands for attempt.Failed
 	diskError                         string
 
 	file     State
@@ -70,8 +74,10 @@ func (b *bench) run(d time.Duration) {
 			// A hung check gives no result, so the last one stays.
 		case b.isBroken:
 			*c = Check{Down: true, Problem: "status 503", PassedAt: c.PassedAt, FailedAt: b.now, DownAt: b.now}
+			c.Failure = cmp.Or(b.failure, attempt.Failed)
 		default:
 			c.Up, c.Down, c.Problem, c.PassedAt = true, false, "", b.now
+			c.Failure = attempt.Passed
 		}
 		b.host.Announced = b.host.Check.Up && !b.shown.Drained && !b.host.Maintenance
 		b.Observe(b.now, b.host)

@@ -126,7 +126,9 @@ func (s *Server) askForTurn(now time.Time, j *job) {
 
 // isBusy reports whether j must treat the server as one that works, although its check times out.
 func (s *Server) isBusy(j *job) bool {
-	return s.host.MayBeBusy && !s.state.Held && j.kind == releasing && !s.goesBack()
+	// A held server gets no requests, and the way back from a slow version must not wait.
+	isOrdinaryRelease := j.kind == releasing && !s.goesBack()
+	return s.host.Check.mayBeBusy() && !s.state.Held && isOrdinaryRelease
 }
 
 // awaitTurn lets the job drain, ends it, or waits for more replies.
@@ -162,8 +164,10 @@ func (s *Server) awaitTurn(now time.Time) {
 		s.giveUp(now, Result{Outcome: Busy, Detail: objection})
 	case j.isMarked && others.serving >= plan.MinUp, (!j.isMarked || j.mayBeBusy) && isOut:
 		// A busy server works and gets requests, so it drains, reverts and is undone like any other.
-		j.wasDown, s.catchUp.waitsFor, s.turnWait.why = isOut && !s.isBusy(j), "", ""
+		j.wasDown = isOut && !s.isBusy(j)
 		j.skipsRevert = j.kind == releasing && (j.wasDown || s.seemsDeadHere(others))
+		s.catchUp.waitsFor = ""
+		s.turnWait.why = ""
 		j.enter(now, draining)
 	case j.mayBeBusy && own == Checking && !isOverdue:
 		// The next result of its check is late, like the last one.

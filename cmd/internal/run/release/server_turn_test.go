@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 func TestTurnDependsOnTheOtherServers(t *testing.T) {
@@ -65,7 +67,8 @@ func TestBusyServersTakeTurnsExceptInARollback(t *testing.T) {
 		{ForRollback, Status{Health: Installing, Marked: true}, false, true},
 	} {
 		b := newBench(t, installedState(1))
-		b.peers, b.isBroken, b.host.MayBeBusy = map[string]Reply{"a": {Status: &c.other}, "b": {Status: &Status{Health: Down}}}, true, true
+		b.peers = map[string]Reply{"a": {Status: &c.other}, "b": {Status: &Status{Health: Down}}}
+		b.isBroken, b.failure = true, attempt.Slow
 		b.run(hiccupTime + sec)
 		r := releaseOf(2)
 		r.Purpose, r.Batch, r.MinUp = c.purpose, 1, 1

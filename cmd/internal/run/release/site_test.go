@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/agent/shared/servicetag"
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/cmd/internal/render/serverlist"
 )
 
@@ -233,11 +234,11 @@ func (b *balancer) poll(s *site) {
 		return
 	}
 	for _, server := range b.checking {
-		var failure error
+		var result attempt.Result
 		if !s.host(server.Name).works() {
-			failure = errors.ErrUnsupported
+			result = attempt.Result{Kind: attempt.Failed, Err: errors.ErrUnsupported}
 		}
-		b.list.Record(s.now, server.Name, server.Addr, failure)
+		b.list.Record(s.now, server.Name, server.Addr, result)
 	}
 	result := b.list.Update(s.now, b.view)
 	b.checking, b.awaits = result.Check, len(result.Awaited) > 0

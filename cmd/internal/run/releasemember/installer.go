@@ -123,8 +123,11 @@ func (i *installer) observe(now time.Time) {
 	h.Announced = announced.IsUp()
 	checks := s.runs.ChecksOf(i.service)
 	for _, c := range checks {
-		h.Maintenance, h.MayBeBusy = c.Maintenance != "", c.MayBeBusy
-		h.Check = release.Check{Up: c.Up, Down: c.IsDown(), PassedAt: c.PassedAt, FailedAt: c.FailedAt, DownAt: c.DownAt, ExitedAt: c.ExitedAt}
+		h.Maintenance = c.Maintenance != ""
+		h.Check = release.Check{
+			Up: c.Up, Down: c.IsDown(), Failure: c.Failure,
+			PassedAt: c.PassedAt, FailedAt: c.FailedAt, DownAt: c.DownAt, ExitedAt: c.ExitedAt,
+		}
 		if c.Reason != "" {
 			h.Check.Problem, h.Check.Paused = runmember.DescribeCheck(c), c.Paused
 		}

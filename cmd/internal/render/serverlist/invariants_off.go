@@ -1,0 +1,5 @@
+//go:build !invariants
+
+package serverlist
+
+const invariants = false
