@@ -64,9 +64,11 @@ func TestOnlyAKeyOrAPublicAddressAdmitsTheInternet(t *testing.T) {
 			"default":           {func(*Config) {}, false},
 			"private advertise": {advertise("10.0.0.1:0"), false},
 			"private network":   {network("10.0.0.0/24"), false},
+			"wide network":      {network("8.0.0.0/6"), false}, // it chooses 10.0.0.1
 			"any address":       {advertise("0.0.0.0:0"), false},
 			"public advertise":  {advertise("203.0.113.1:0"), true},
 			"public network":    {network("203.0.113.0/24"), true},
+			"wide public":       {network("192.0.0.0/4"), true},
 			"public bind":       {func(c *Config) { c.Bind = netip.MustParseAddrPort("203.0.113.1:0") }, true},
 			"key":               {func(c *Config) { c.Keyring, _ = NewKeyring(nil, make([]byte, 16)) }, true},
 		} {

@@ -37,10 +37,6 @@ type Options struct {
 	// server belongs to root, to this user, to the caller of sudo or to the agent's service. While
 	// the agent is stopped, any user can listen on its port. Only Linux reveals the owner.
 	CheckOwner bool
-	// Dialer, if set, opens the connection, for example in a test on virtual time.
-	Dialer interface {
-		DialContext(ctx context.Context, network, address string) (net.Conn, error)
-	}
 	// TLS, if set, is used for connections over TCP.
 	TLS *tls.Config
 	// Timeout limits dialing, TLS, handshake and auth together, and each call. Calls that involve
@@ -94,19 +90,13 @@ type request struct {
 // Dial connects and authenticates. It returns the error of package net if dialing fails, and a
 // *RemoteError if the agent rejects the client.
 func Dial(ctx context.Context, opts Options) (*Client, error) {
-	setDefault(&opts.Timeout, TimeoutDefault)
-	opts.Timeout = min(opts.Timeout, timeoutMax)
-	ctx, cancel := withTimeout(ctx, opts.Timeout)
+	ctx, cancel := withTimeout(ctx, opts.timeout())
 	defer cancel()
 	network, address, err := ParseAddress(opts.Addr)
 	if err != nil {
 		return nil, err
 	}
-	dial := agent.Dial
-	if opts.Dialer != nil {
-		dial = opts.Dialer.DialContext
-	}
-	nc, err := dial(ctx, network, address)
+	nc, err := agent.Dial(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +105,19 @@ func Dial(ctx context.Context, opts Options) (*Client, error) {
 			return nil, err
 		}
 	}
-	c := newClient(nc, opts.Addr, opts.Timeout)
+	return NewClient(ctx, nc, opts)
+}
+
+// timeout returns the value of Timeout that applies.
+func (o Options) timeout() time.Duration {
+	setDefault(&o.Timeout, TimeoutDefault)
+	return min(o.Timeout, timeoutMax)
+}
+
+// NewClient is like Dial for a connection that is already open, such as a pipe to a [Server]. It
+// ignores opts.TLS, and closes nc if it fails. Unlike Dial, it is not a stable name.
+func NewClient(ctx context.Context, nc net.Conn, opts Options) (*Client, error) {
+	c := newClient(nc, opts.Addr, opts.timeout())
 	if err := c.login(ctx, opts); err != nil {
 		_ = c.Close()
 		return nil, err

@@ -143,7 +143,7 @@ func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 			continue // a thousand results share one step
 		case result := <-k.checker.samples:
 			k.recordSample(result)
-			k.isOutdated = k.isOutdated || result.failure != nil // see Sampler.IsSteady
+			k.isOutdated = k.isOutdated || !result.HasPassed() // see Sampler.IsSteady
 		case r := <-k.readings:
 			k.acceptReading(r)
 		case r := <-k.values.readings:
@@ -197,10 +197,10 @@ func (k *keeper) record(o outcome) {
 		return // the check is no longer wanted, so its result is outdated
 	}
 	if o.isTimed {
-		k.state.Services[o.service].RecordTime(time.Now(), o.member, o.addr, o.took, o.failure)
+		k.state.Services[o.service].RecordTime(time.Now(), o.member, o.addr, o.took, o.result)
 		return
 	}
-	changed := k.state.Services[o.service].Record(time.Now(), o.member, o.addr, o.failure)
+	changed := k.state.Services[o.service].Record(time.Now(), o.member, o.addr, o.result)
 	k.isOutdated = k.isOutdated || changed
 }
 

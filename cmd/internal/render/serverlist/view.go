@@ -181,7 +181,7 @@ type Result struct {
 	Awaited []Server
 	// Check are the servers that depend on their checks now, or will if a suspicion is confirmed.
 	Check []Server
-	// Time are the servers to check with the time limit Patience, for [List.RecordTime].
+	// Time are the servers to check with the time limit attempt.BusyMax, for [List.RecordTime].
 	Time []Server
 	// Samples are the announced servers, for a [Sampler].
 	Samples []Server
