@@ -1,20 +1,14 @@
 package daemon
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,6 +17,7 @@ import (
 	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/cmd/internal/daemon/check"
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/cmd/internal/render"
 	"serf/cmd/internal/run/releasemember"
 	"serf/cmd/internal/run/runtest"
@@ -35,23 +30,40 @@ import (
 const (
 	sitePort, siteHealthPort, siteAPIPort = 8000, 8081, 9000
 
+	// siteStep is the interval in which the queues change.
 	siteStep = 100 * time.Millisecond
 	// siteQueueMax is the wait at which visitors give up.
 	siteQueueMax = 8 * time.Second
-	// siteQuiet is a load that one of two servers can carry, as a share of the capacity of all.
+	// The loads, as a share of the capacity of all servers. One of two servers can carry siteQuiet.
 	siteQuiet, sitePeak = 0.4, 1.2
 )
 
-// siteSetup is how a site is built.
+// siteSetup is how a site is built. It is a column of the table.
 type siteSetup struct {
 	name            string
 	agent, balancer string // their checks
-	redirects       bool   // a proxy on each server redirects to HTTPS, and has status 502 without the application
-	isStrict        bool   // other host names get status 400
-	isDropped       bool   // a firewall drops the load balancer's packets to the health port
-	isStatic        bool   // the application's process serves the health page without its code or its queue
-	servers         int
-	hasAPI          bool // a second service is in the same file
+	// redirects means that a proxy on each server redirects to HTTPS. It responds with status 502
+	// while the application is not running.
+	redirects bool
+	isStrict  bool // other host names get status 400
+	isDropped bool // a firewall drops the load balancer's packets to the health port
+	isStatic  bool // the application serves the health page without its code or its queue
+}
+
+// siteSize has the number of servers, and that of the services in the load balancer's file.
+type siteSize struct{ servers, services int }
+
+func (s siteSize) hasAPI() bool { return s.services > 1 }
+
+// siteQuirks are the properties of a site that only some situations need.
+type siteQuirks struct {
+	pageTime        time.Duration // of the health page without a queue
+	failsCheck      bool          // only the check gets status 500, for the host name that it sends
+	hasLogin        bool          // the health page redirects to a login
+	hasLock         bool          // the check script fails if it is already running
+	hasShortBacklog bool          // in a peak, most of the wait is that for the connection
+	hasReload       bool          // a command passes the file to the load balancer
+	hasOlderServer  bool          // see asInLastRelease
 }
 
 type appState int
@@ -60,55 +72,75 @@ const (
 	appWorks appState = iota
 	appCrashed
 	appHangs
-	appFails // with status 500
+	appFails     // with status 500
+	appFailsLate // after a wait for its connection pool
+	appLacksPage
 )
 
 // siteServer is a host with the application. matrixSite.mu guards it.
 type siteServer struct {
 	name     string
-	index    int
+	index    int // among the members
 	monitor  *check.Monitor
 	isDead   bool
 	state    appState
 	version  string
 	startsAt time.Time
-	queue    time.Duration
-	exited   chan struct{} // closed when the process exits
+	queue    time.Duration // the wait of a new request
+	exited   chan struct{} // closed when the current process exits
 	installs []string
+
+	scripts        int           // check scripts that are running
+	nextScriptTime time.Duration // added to the time of the next check script
 }
 
 func (a *siteServer) isRunning() bool { return a.state != appCrashed && !time.Now().Before(a.startsAt) }
 
 func (a *siteServer) exit() {
 	close(a.exited)
-	a.exited, a.queue = make(chan struct{}), 0
+	a.exited = make(chan struct{})
+	a.queue = 0
 }
 
+// capacity differs a little among the servers, so that their queues do not grow in step.
+func (a *siteServer) capacity() float64 {
+	capacity := 1 + 0.05*float64(a.index%3-1)
+	if a.version == "fast" {
+		return 2 * capacity
+	}
+	return capacity
+}
+
+// matrixSite has the load balancer as member 0, and the servers as the others.
 type matrixSite struct {
 	siteSetup
+	siteSize
+	siteQuirks
 	*runtest.World
-	t     *testing.T
-	dir   string
-	limit string // see knownLimit
+	t      *testing.T
+	dir    string
+	faults map[fault]string // with their details
 
 	stopRender func()
 	renderLog  siteLog
 
-	mu      sync.Mutex
-	all     []*siteServer // member i is all[i-1]
-	rpc     *sitePipes    // nil while the load balancer's agent is stopped
-	server  *rpc.Server
-	load    float64
-	began   time.Time
-	listed  []string
-	history []siteMoment
-	cutOff  []string // the servers that an install has restarted with requests
+	mu       sync.Mutex
+	all      []*siteServer // member i is all[i-1]
+	pipes    *sitePipes    // of server
+	server   *rpc.Server   // of the load balancer's agent
+	load     float64
+	isClosed bool
+	brokeAt  time.Time // time limits count from here
+	listed   []string  // as in the last moment
+	history  []siteMoment
+	cutOff   []string // the servers that an install has restarted with requests
 }
 
 // siteMoment is what the load balancer has used during one step.
 type siteMoment struct {
-	at                time.Duration
-	http, api, broken []string
+	at          time.Time
+	http, api   []string
+	listsBroken bool
 }
 
 type siteLog struct {
@@ -128,8 +160,16 @@ func (s *matrixSite) change(f func()) {
 	f()
 }
 
-func newMatrixSite(t *testing.T, setup siteSetup) *matrixSite {
-	s := &matrixSite{siteSetup: setup, t: t, dir: t.TempDir(), load: siteQuiet}
+func (s *matrixSite) path(name string) string { return filepath.Join(s.dir, name) }
+
+func newMatrixSite(t *testing.T, setup siteSetup, size siteSize, quirks siteQuirks) *matrixSite {
+	if quirks.hasReload {
+		testutil.NeedPrograms(t, "sh")
+	}
+	s := &matrixSite{
+		siteSetup: setup, siteSize: size, siteQuirks: quirks,
+		t: t, dir: t.TempDir(), faults: map[fault]string{}, load: siteQuiet,
+	}
 	for i := 1; i <= s.servers; i++ {
 		s.all = append(s.all, &siteServer{name: fmt.Sprint("n", i), index: i, version: "v1", exited: make(chan struct{})})
 	}
@@ -139,10 +179,10 @@ func newMatrixSite(t *testing.T, setup siteSetup) *matrixSite {
 		s.serveReleases(a)
 	}
 	template := `{{range service "http"}}{{.Node}} {{end}}`
-	if s.hasAPI {
+	if s.hasAPI() {
 		template += `|{{range service "api"}}{{.Node}} {{end}}`
 	}
-	testutil.WriteFile(t, filepath.Join(s.dir, "template"), template)
+	testutil.WriteFile(t, s.path("template"), template)
 	s.Pass(3 * time.Second)
 	s.startRender()
 	go s.balance()
@@ -150,6 +190,7 @@ func newMatrixSite(t *testing.T, setup siteSetup) *matrixSite {
 }
 
 func (s *matrixSite) close() {
+	s.change(func() { s.isClosed = true })
 	s.stopRender()
 	s.server.Close()
 	for i := range s.Hosts {
@@ -158,7 +199,16 @@ func (s *matrixSite) close() {
 	for _, a := range s.all {
 		a.monitor.Close()
 	}
-	time.Sleep(time.Minute)
+	time.Sleep(time.Minute) // for the requests in progress
+}
+
+func (s *matrixSite) printLogs() {
+	s.renderLog.mu.Lock()
+	defer s.renderLog.mu.Unlock()
+	s.t.Log("limits count from ", s.brokeAt, "\n", s.renderLog.text.String())
+	for _, h := range s.Hosts[1:] {
+		s.t.Log(h.Name, "\n", h.LogText())
+	}
 }
 
 func (s *matrixSite) configure(i int, cfg *agent.Config) {
@@ -168,10 +218,12 @@ func (s *matrixSite) configure(i int, cfg *agent.Config) {
 		return
 	}
 	time.Sleep(370 * time.Millisecond) // the checks of real servers are not in step
-	a, texts := s.all[i-1], []string{"http=" + s.agent}
+	a := s.all[i-1]
+	texts := []string{"http=" + s.agent}
 	cfg.Cluster.Tags = map[string]string{"port_http": fmt.Sprint(sitePort)}
-	if s.hasAPI {
-		cfg.Cluster.Tags["port_api"], texts = fmt.Sprint(siteAPIPort), append(texts, "api=/healthz")
+	if s.hasAPI() {
+		cfg.Cluster.Tags["port_api"] = fmt.Sprint(siteAPIPort)
+		texts = append(texts, "api=/healthz")
 	}
 	checks, err := check.Parse(texts)
 	testutil.Require(s.t, err)
@@ -187,227 +239,148 @@ func (s *matrixSite) configure(i int, cfg *agent.Config) {
 func (s *matrixSite) serveReleases(a *siteServer) {
 	h := s.Hosts[a.index]
 	a.monitor.Start(h.Agent)
-	h.Statuses, h.OnEnd = a.monitor.Statuses, func(version string) { s.install(a, version) }
+	h.Statuses = a.monitor.Statuses
+	if s.hasOlderServer && a.name == victim {
+		h.Statuses = func() []check.Status { return s.asInLastRelease(a.monitor.Statuses()) }
+	}
+	h.OnEnd = func(version string) { s.install(a, version) }
 	h.SetServices(a.monitor)
-	h.Releases = releasemember.Open(filepath.Join(s.dir, a.name), a.name, []string{"http"}, a.monitor, h.Log)
+	h.Releases = releasemember.Open(s.path(a.name), a.name, []string{"http"}, a.monitor, h.Log)
 	h.Releases.Serve(h.Responder, &runtest.ReleaseHost{Host: h, Services: []string{"http"}})
+}
+
+// asInLastRelease imitates how the last release of serf judges a timeout: it means busy however long
+// it lasts, but broken behind a redirect. All else of that server is the current code.
+func (s *matrixSite) asInLastRelease(statuses []check.Status) []check.Status {
+	for i, status := range statuses {
+		hasTimedOut := status.Failure == attempt.Slow || status.Failure == attempt.Hung
+		switch {
+		case hasTimedOut && s.redirects:
+			statuses[i].Failure = attempt.Failed
+		case hasTimedOut:
+			statuses[i].Failure = attempt.Slow
+		}
+	}
+	return statuses
+}
+
+// brokenVersions has the state of each version that does not work.
+var brokenVersions = map[string]appState{
+	"fails": appFails, "hangs": appHangs, "crashes": appCrashed, "lacks-page": appLacksPage,
 }
 
 // install restarts the application, which takes a second.
 func (s *matrixSite) install(a *siteServer, version string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a.state == appWorks && (a.queue > siteStep || slices.Contains(s.listed, a.name)) {
+	hasRequests := a.queue > siteStep || slices.Contains(s.listed, a.name)
+	if a.state == appWorks && hasRequests {
 		s.cutOff = append(s.cutOff, a.name)
 	}
-	hasOthers := slices.ContainsFunc(s.all, func(other *siteServer) bool { return other.version == version })
+	isFirst := !slices.ContainsFunc(s.all, func(other *siteServer) bool { return other.version == version })
 	a.exit()
-	a.version, a.startsAt, a.installs, a.state = version, time.Now().Add(time.Second), append(a.installs, version), appWorks
-	switch {
-	case version == "fails", version == "fails-later" && hasOthers:
+	a.version = version
+	a.installs = append(a.installs, version)
+	a.startsAt = time.Now().Add(time.Second)
+	a.state = brokenVersions[version]
+	if version == "fails-later" && !isFirst {
 		a.state = appFails
-	case version == "hangs":
-		a.state = appHangs
-	case version == "crashes":
-		a.state = appCrashed
 	}
 }
 
 // serveBalancer connects the parts of the load balancer's agent.
 func (s *matrixSite) serveBalancer() {
-	h, files, pipes := s.Hosts[0], new(renderedFiles), &sitePipes{make(chan net.Conn), make(chan struct{})}
+	h := s.Hosts[0]
+	files := new(renderedFiles)
 	h.Responder.SetLists(files.confirmDrain)
-	server := rpc.NewServer(rpc.ForAgent(h.Agent), rpc.ServerConfig{AuthKey: "token", TakeRenderReport: files.take})
-	go server.Serve(pipes)
-	s.change(func() { s.rpc, s.server = pipes, server })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pipes = &sitePipes{make(chan net.Conn), make(chan struct{})}
+	s.server = rpc.NewServer(rpc.ForAgent(h.Agent), rpc.ServerConfig{AuthKey: "token", TakeRenderReport: files.take})
+	go s.server.Serve(s.pipes)
 }
+
+func (s *matrixSite) connectToBalancer(ctx context.Context) (*rpc.Client, error) {
+	var pipes *sitePipes
+	s.change(func() { pipes = s.pipes })
+	conn, err := pipes.dial()
+	if err != nil {
+		return nil, err
+	}
+	return rpc.NewClient(ctx, conn, rpc.Options{AuthKey: "token"})
+}
+
+// reloadScript passes the list to the API of a load balancer, which fails once if the file "fail"
+// exists. The file "reloads" gets a line for each call. Virtual time stops while the script runs.
+const reloadScript = `cd "$(dirname "$0")"
+echo "$(cat out)" >>reloads
+if [ -e fail ]; then rm fail; exit 1; fi
+cp out sent && mv sent loaded
+`
 
 func (s *matrixSite) startRender() {
 	o := render.Options{
-		Template: filepath.Join(s.dir, "template"), Out: filepath.Join(s.dir, "out"), Checks: []string{"http=" + s.balancer},
-		Network: siteNetwork{site: s}, Stderr: &s.renderLog,
-		Connect: func(ctx context.Context) (*rpc.Client, error) {
-			var pipes *sitePipes
-			s.change(func() { pipes = s.rpc })
-			conn, err := pipes.DialContext(ctx, "", "")
-			if err != nil {
-				return nil, err
-			}
-			return rpc.NewClient(ctx, conn, rpc.Options{AuthKey: "token"})
-		},
+		Template: s.path("template"), Out: s.path("out"), Checks: []string{"http=" + s.balancer},
+		Network: siteNetwork{site: s}, Stderr: &s.renderLog, Connect: s.connectToBalancer,
 	}
-	if s.hasAPI {
+	if s.hasAPI() {
 		o.Checks = append(o.Checks, "api=/healthz")
+	}
+	if s.hasReload {
+		testutil.WriteFile(s.t, s.path("reload"), reloadScript)
+		o.Reload = "sh " + journal.ShellWord(s.path("reload"))
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	result := make(chan error)
 	go func() { result <- render.Run(ctx, o) }()
-	s.stopRender = func() {
+	s.stopRender = sync.OnceFunc(func() {
 		cancel()
 		testutil.Require(s.t, <-result)
-	}
-}
-
-// balance shares the load among the listed servers that accept connections.
-func (s *matrixSite) balance() {
-	for ; s.t.Context().Err() == nil; time.Sleep(siteStep) {
-		text, _ := os.ReadFile(filepath.Join(s.dir, "out"))
-		http, api, _ := strings.Cut(string(text), "|")
-		s.mu.Lock()
-		if s.load < 0 {
-			s.mu.Unlock()
-			return
-		}
-		s.listed = strings.Fields(http)
-		m := siteMoment{at: time.Since(s.began), http: s.listed, api: strings.Fields(api)}
-		var used []*siteServer
-		for _, a := range s.all {
-			if slices.Contains(s.listed, a.name) && !a.isDead && a.isRunning() {
-				used = append(used, a)
-			}
-			if slices.Contains(s.listed, a.name) && a.state != appWorks {
-				m.broken = append(m.broken, a.name)
-			}
-		}
-		for _, a := range s.all {
-			a.queue -= siteStep
-			if slices.Contains(used, a) && a.state != appFails {
-				capacity := 1 + 0.05*float64(a.index%3-1)
-				if a.version == "fast" {
-					capacity *= 2
-				}
-				a.queue += time.Duration(float64(siteStep) * s.load * float64(len(s.all)) / float64(len(used)) / capacity)
-			}
-			a.queue = min(max(a.queue, 0), siteQueueMax)
-		}
-		s.history = append(s.history, m)
-		s.mu.Unlock()
-	}
-}
-
-// siteNetwork implements check.Network for a server, or for the load balancer if from is nil.
-type siteNetwork struct {
-	site *matrixSite
-	from *siteServer
-}
-
-func (siteNetwork) Local(_ string, advertised netip.Addr) []netip.Addr {
-	return []netip.Addr{advertised}
-}
-
-// Run is a script that requests the health page.
-func (n siteNetwork) Run(ctx context.Context, _ []string) error {
-	if n.site.respond(ctx.Done(), n.from) != http.StatusOK {
-		return errors.New("exit status 1")
-	}
-	return nil
-}
-
-func (n siteNetwork) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
-	s, a := n.site, n.site.all[to.Addr().As4()[3]-1]
-	var isSilent, isRefused bool
-	s.change(func() {
-		isSilent = a.isDead || (n.from == nil && s.isDropped && to.Port() == siteHealthPort)
-		isRefused = !a.isRunning() && !s.redirects && to.Port() != siteAPIPort
 	})
-	failure := &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
-	if isSilent {
-		<-ctx.Done()
-		failure.Err = ctx.Err()
-	}
-	if isSilent || isRefused {
-		return nil, failure
-	}
-	client, server := net.Pipe()
-	go s.serve(server, a, to.Port())
-	return client, nil
 }
 
-func (s *matrixSite) serve(conn net.Conn, a *siteServer, port uint16) {
-	defer conn.Close()
-	request, err := http.ReadRequest(bufio.NewReader(conn))
-	if err != nil {
-		return
+// parseLists returns the servers of both services in the text of the file.
+func parseLists(text string) (http, api []string) {
+	first, second, _ := strings.Cut(text, "|")
+	return strings.Fields(first), strings.Fields(second)
+}
+
+// balance plays the load balancer until the site is closed.
+func (s *matrixSite) balance() {
+	path := s.path("out")
+	if s.hasReload {
+		path = s.path("loaded")
 	}
-	closed := make(chan struct{})
-	go func() {
-		_, _ = io.Copy(io.Discard, conn)
-		close(closed)
-	}()
-	time.Sleep(time.Millisecond)
-	status, headers := http.StatusOK, ""
-	switch {
-	case port == siteAPIPort:
-	case s.redirects && request.Header.Get("X-Forwarded-Proto") != "https":
-		status, headers = http.StatusMovedPermanently, "Location: https://www.example.com/healthz\r\n"
-	default:
-		status = s.respond(closed, a)
-	}
-	if port != siteAPIPort && status == http.StatusOK && s.isStrict && !strings.HasPrefix(request.Host, "www.example.com") {
-		status = http.StatusBadRequest
-	}
-	if status == 0 && s.redirects {
-		status = http.StatusBadGateway
-	}
-	var isDead bool
-	if s.change(func() { isDead = a.isDead }); isDead {
-		<-closed
-	} else if status != 0 {
-		fmt.Fprintf(conn, "HTTP/1.1 %d X\r\n%sContent-Length: 0\r\n\r\n", status, headers)
+	for isClosed := false; !isClosed; time.Sleep(siteStep) {
+		text, _ := os.ReadFile(path) // before the first write, the lists are empty
+		s.change(func() {
+			s.step(parseLists(string(text)))
+			isClosed = s.isClosed
+		})
 	}
 }
 
-// respond waits like a request for the health page. It returns 0 if the application does not respond.
-func (s *matrixSite) respond(closed <-chan struct{}, a *siteServer) int {
-	var now siteServer
-	s.change(func() { now = *a })
-	switch {
-	case !now.isRunning():
-		return 0
-	case s.isStatic:
-		return http.StatusOK
-	case now.state == appFails:
-		return http.StatusInternalServerError
-	case now.state == appHangs:
-		now.queue = time.Hour
+// step shares the load among the listed servers that accept connections. The caller holds mu.
+func (s *matrixSite) step(http, api []string) {
+	s.listed = http
+	m := siteMoment{at: time.Now(), http: http, api: api}
+	var used []*siteServer
+	for _, a := range s.all {
+		if !slices.Contains(http, a.name) {
+			continue
+		}
+		m.listsBroken = m.listsBroken || a.state != appWorks
+		if !a.isDead && a.isRunning() {
+			used = append(used, a)
+		}
 	}
-	select {
-	case <-time.After(now.queue):
-		return http.StatusOK
-	case <-now.exited:
-	case <-closed:
-	}
-	return 0
-}
-
-// sitePipes is a listener in memory.
-type sitePipes struct {
-	conns  chan net.Conn
-	closed chan struct{}
-}
-
-func (p *sitePipes) Addr() net.Addr { return &net.UnixAddr{Net: "pipe"} }
-
-func (p *sitePipes) Close() error {
-	close(p.closed)
-	return nil
-}
-
-func (p *sitePipes) Accept() (net.Conn, error) {
-	select {
-	case conn := <-p.conns:
-		return conn, nil
-	case <-p.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *sitePipes) DialContext(context.Context, string, string) (net.Conn, error) {
-	client, server := net.Pipe()
-	select {
-	case p.conns <- server:
-		return client, nil
-	case <-p.closed:
-		return nil, syscall.ECONNREFUSED
+	s.history = append(s.history, m)
+	for _, a := range s.all {
+		a.queue -= siteStep
+		if slices.Contains(used, a) && a.state != appFails { // an error takes no time
+			share := s.load * float64(len(s.all)) / float64(len(used))
+			a.queue += time.Duration(float64(siteStep) * share / a.capacity())
+		}
+		a.queue = min(max(a.queue, 0), siteQueueMax)
 	}
 }

@@ -1,0 +1,79 @@
+package daemon
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"serf/cmd/internal/daemon/check"
+)
+
+// knownLimit is a group of cells in which no rule can give the expected outcome.
+type knownLimit struct {
+	// reason must be stated in the manual.
+	reason string
+	// The cells are all combinations of these names, which spaces separate.
+	setups, situations string
+	// servers selects one size. It is 0 for all sizes.
+	servers int
+	// always are the faults that each cell has. sometimes are those that depend on the order of
+	// events in the same instant. A cell fails for any other fault, and if it lacks one of always.
+	always, sometimes []fault
+}
+
+var knownLimits = []knownLimit{}
+
+func (l knownLimit) has(c matrixCell) bool {
+	hasSetup := slices.Contains(strings.Fields(l.setups), c.setup.name)
+	hasSituation := slices.Contains(strings.Fields(l.situations), c.situation.name)
+	hasSize := l.servers == 0 || l.servers == c.size.servers
+	return hasSetup && hasSituation && hasSize
+}
+
+// judge compares the faults of a cell, each with its details, with those that are known.
+func (c matrixCell) judge(t *testing.T, faults map[fault]string) {
+	var limit knownLimit
+	i := slices.IndexFunc(knownLimits, func(l knownLimit) bool { return l.has(c) })
+	if i >= 0 && !*matrixStrict {
+		limit = knownLimits[i]
+	}
+	for _, f := range slices.Sorted(maps.Keys(faults)) {
+		if slices.Contains(limit.always, f) || slices.Contains(limit.sometimes, f) {
+			t.Logf("known limit: %s (%s), because %s", f, faults[f], limit.reason)
+		} else {
+			t.Errorf("wrong: %s (%s)", f, faults[f])
+		}
+	}
+	if *matrixDelay != 0 || *matrixInterval != check.DefaultInterval {
+		return // with another timing, a cell may escape its limit
+	}
+	for _, f := range limit.always {
+		if _, isFound := faults[f]; !isFound {
+			t.Errorf("the known fault has gone: %s; correct knownLimits and the manual", f)
+		}
+	}
+}
+
+// A misspelled name, or a second limit for a cell, would never be compared with anything.
+func TestKnownLimitsNameExistingCellsOnce(t *testing.T) {
+	cells := matrixCells()
+	isTaken := map[string]bool{}
+	for _, l := range knownLimits {
+		pairs := map[[2]string]bool{}
+		for _, c := range cells {
+			if !l.has(c) {
+				continue
+			}
+			if isTaken[c.String()] {
+				t.Errorf("%v has two limits", c)
+			}
+			isTaken[c.String()] = true
+			pairs[[2]string{c.setup.name, c.situation.name}] = true
+		}
+		if want := len(strings.Fields(l.setups)) * len(strings.Fields(l.situations)); len(pairs) != want {
+			t.Errorf("%q in %q: got %d pairs in the table, want %d", l.situations, l.setups, len(pairs), want)
+		}
+	}
+	t.Logf("%d of %d cells have a known limit", len(isTaken), len(cells))
+}
