@@ -56,24 +56,48 @@ func TestDeparturesDuringTheAgentsDowntimeReachTheFile(t *testing.T) {
 	}
 }
 
-func TestLockOutRemovesMostServersAndSparesTheOthers(t *testing.T) {
-	t.Parallel()
-	const oldKey, newKey = "MDEyMzQ1Njc4OWFiY2RlZg==", "ZmVkY2JhOTg3NjU0MzIxMA=="
+const oldKey, newKey = "MDEyMzQ1Njc4OWFiY2RlZg==", "ZmVkY2JhOTg3NjU0MzIxMA=="
+
+// startEncryptedSite starts five servers and a load balancer, and waits until that lists them.
+func startEncryptedSite(t *testing.T) (webs []*process.Agent, local *process.Agent, r *renderer) {
 	c := process.NewCluster(t)
-	webs := c.Start(5, process.Ours, portTag, "-encrypt="+oldKey)
+	webs = c.Start(5, process.Ours, portTag, "-encrypt="+oldKey)
 	for _, web := range webs {
 		serve(t, web)
 	}
-	local := c.Start(1, process.Ours, "-node=lb", "-encrypt="+oldKey)[0]
-	r := startRenderer(t, local.RPC, t.TempDir(), "/", withTemplate(t, serversAndMembers))
+	local = c.Start(1, process.Ours, "-node=lb", "-encrypt="+oldKey, "-retry-join="+webs[0].Bind)[0]
+	r = startRenderer(t, local.RPC, t.TempDir(), "/", withTemplate(t, serversAndMembers))
 	r.awaitList("n1 n2 n3 n4 n5 | lb n1 n2 n3 n4 n5")
+	return webs, local, r
+}
 
-	for _, a := range []*process.Agent{local, webs[0], webs[1]} {
+// lockOut switches the trusted agents to newKey.
+func lockOut(t *testing.T, trusted []*process.Agent, excluded ...string) {
+	for _, a := range trusted {
 		expect := a.Command(t.Context(), "keys", "-expect=-")
 		expect.Stdin = strings.NewReader(newKey)
 		testutil.Require(t, expect.Run())
 	}
-	webs[0].MustRun(t, "keys", "-switch", "-without=n3", "-without=n4", "-without=n5")
+	flags := []string{"-switch"}
+	for _, name := range excluded {
+		flags = append(flags, "-without="+name)
+	}
+	trusted[0].MustRun(t, "keys", flags...)
+}
+
+func TestLoadBalancerThatMissedALockOutDropsItsServers(t *testing.T) {
+	t.Parallel()
+	webs, local, r := startEncryptedSite(t)
+	local.Kill()
+	lockOut(t, webs[:2], "lb", "n3", "n4", "n5")
+	local.MustStart(t, "-encrypt="+newKey)
+	r.awaitList("n1 n2 | lb n1 n2")
+}
+
+func TestLockOutRemovesMostServersAndSparesTheOthers(t *testing.T) {
+	t.Parallel()
+	webs, local, r := startEncryptedSite(t)
+	lockOut(t, []*process.Agent{webs[0], webs[1], local}, "n3", "n4", "n5")
 	r.awaitList("n1 n2 | lb n1 n2")
 	r.awaitLog("is not listed: the member was locked out")
 
@@ -100,6 +124,7 @@ func TestServersFollowTheClusterInSpiteOfBadValues(t *testing.T) {
 	}
 	set("-set=host=db1", "-set=port=1")
 	template := withTemplate(t, `{{range service "http"}}{{.Node}} {{end}}{{value "host" "old"}}:{{value "port"}}`)
+	// In the arguments of startRenderer, -reload follows -out.
 	rejectTypos := func(cmd *exec.Cmd) {
 		for i, arg := range cmd.Args {
 			if out, isOut := strings.CutPrefix(arg, "-out="); isOut {
