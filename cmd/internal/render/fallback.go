@@ -12,8 +12,8 @@ import (
 // sudo rule, and the old text would then keep dead servers. One reload of the old text tells these
 // causes apart. There are two exceptions:
 //
-//   - Without a pid file, the command may apply whatever it gets, so the old text is not tried if only
-//     the servers have changed.
+//   - Without a pid file, the command may apply whatever it gets, so the old text is not tried if
+//     only the servers have changed.
 //   - A missing or empty file is tried only on a running process in a pid file.
 //
 // If the old text is rejected too, the new text is written back. But if "serf render" has started
@@ -64,7 +64,8 @@ func (r *reloader) restore(ctx context.Context, offered *content, failure error)
 		return false, nil
 	}
 	if known == causeUnknown && r.file.wasMissing() && !r.isRunning() {
-		// A script would remove all servers, and a program that starts just now would lack its file.
+		// A script would remove all servers, and a program that starts just now would lack its
+		// file.
 		return false, nil
 	}
 	if isWithdrawn, err := r.file.withdraw(offered); !isWithdrawn {

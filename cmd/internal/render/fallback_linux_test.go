@@ -90,8 +90,8 @@ func (s *site) awaitStored(text string) {
 	})
 }
 
-// Caddy has no pid file, and cannot restart with a file that it rejects. In each case, the typo comes
-// with other servers than the last file had.
+// Caddy has no pid file, and cannot restart with a file that it rejects. In each case, the typo
+// comes with other servers than the last file had.
 func TestTypoIsWithdrawnWithoutAPIDFile(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(*site, *mockValues)

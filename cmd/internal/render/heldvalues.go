@@ -17,8 +17,8 @@ import (
 // dead servers in the file. So the template gets the values that have worked, and the later changes
 // that have not failed. valueset.go handles failures of the template.
 
-// fallbacksMax is how many earlier changes of a name are kept in case the latest one fails. More than
-// one are pending only if a value is set repeatedly during one reload.
+// fallbacksMax is how many earlier changes of a name are kept in case the latest one fails. More
+// than one are pending only if a value is set repeatedly during one reload.
 const fallbacksMax = 3
 
 // pendingChange is a change of values that the program has not loaded. Its names get through
@@ -33,8 +33,8 @@ type pendingChange struct {
 	retryAt time.Time
 
 	// If the previous file fails too, nothing is known about the change. That file may have it
-	// already after a restart, or its reload may have failed by chance. So the change is left out of
-	// one attempt from time to time. These fields are used only while Failures is 0.
+	// already after a restart, or its reload may have failed by chance. So the change is left out
+	// of one attempt from time to time. These fields are used only while Failures is 0.
 	trials    int       // that have begun
 	trialAt   time.Time // of the next one; zero before the first failure
 	isOnTrial bool      // it is left out until an attempt without it has a result
@@ -126,8 +126,11 @@ func (h *valueHistory) observe(values map[string]rpc.ValueChange) bool {
 	changes := groupByStamp(values, known)
 	for _, texts := range changes {
 		for name := range texts {
-			// Two writes can fall between two polls. If the second one fails, other hosts keep the first.
-			if previous := values[name].Previous; previous != "" && previous != known[name] && isAlone(values, name) {
+			// Two writes can fall between two polls. If the second one fails, other hosts keep the
+			// first.
+			previous := values[name].Previous
+			isMissed := previous != "" && previous != known[name]
+			if isMissed && isAlone(values, name) {
 				h.add(map[string]string{name: previous})
 			}
 		}
@@ -164,7 +167,7 @@ func isAlone(values map[string]rpc.ValueChange, name string) bool {
 }
 
 // groupByStamp returns the texts that differ from known, with one map for each write, oldest first.
-func groupByStamp(values map[string]rpc.ValueChange, known map[string]string) (changes []map[string]string) {
+func groupByStamp(values map[string]rpc.ValueChange, known map[string]string) []map[string]string {
 	var names []string
 	for name, v := range values {
 		if v.Value != known[name] {
@@ -179,6 +182,7 @@ func groupByStamp(values map[string]rpc.ValueChange, known map[string]string) (c
 	slices.SortFunc(names, func(a, b string) int {
 		return cmp.Or(cmp.Compare(values[a].Stamp, values[b].Stamp), strings.Compare(a, b))
 	})
+	var changes []map[string]string
 	lastStamp := int64(0)
 	for _, name := range names {
 		v := values[name]
@@ -216,7 +220,8 @@ func (h *valueHistory) add(texts map[string]string) {
 	h.Pending = kept
 }
 
-// confirm takes the changes in a text that the program has loaded, and reports whether that is news.
+// confirm takes the changes in a text that the program has loaded, and reports whether that is
+// news.
 func (h *valueHistory) confirm(loaded []*pendingChange) (isNew bool) {
 	for _, c := range loaded {
 		i := slices.Index(h.Pending, c)
@@ -229,7 +234,8 @@ func (h *valueHistory) confirm(loaded []*pendingChange) (isNew bool) {
 		var unproven []*pendingChange
 		for _, name := range slices.Sorted(maps.Keys(c.Texts)) {
 			if isUnprintable(c.Texts[name]) {
-				unproven = append(unproven, &pendingChange{Texts: map[string]string{name: c.Texts[name]}})
+				single := map[string]string{name: c.Texts[name]}
+				unproven = append(unproven, &pendingChange{Texts: single})
 			} else {
 				setText(worked, name, c.Texts[name])
 			}
@@ -269,7 +275,8 @@ func (h *valueHistory) judge(now time.Time, t timing, r reloadResult) (isNew boo
 		case c.isHeld() || !slices.Contains(h.Pending, c):
 			// The attempt began before the change was held or replaced.
 		case r.isTextAtFault || c.Failures > 0:
-			// A stopped program proves nothing, but could not start with a text that it has rejected.
+			// A stopped program proves nothing, but could not start with a text that it has
+			// rejected.
 			c.blame(now, t)
 			isNew = true
 		case !r.wasStopped:
@@ -296,7 +303,8 @@ func (h *valueHistory) retryOne(now time.Time) bool {
 	if len(due) == 0 {
 		return false
 	}
-	first := slices.MinFunc(due, func(a, b *pendingChange) int { return a.retryAt.Compare(b.retryAt) })
+	byRetry := func(a, b *pendingChange) int { return a.retryAt.Compare(b.retryAt) }
+	first := slices.MinFunc(due, byRetry)
 	first.retryAt = time.Time{}
 	return true
 }
@@ -329,7 +337,8 @@ func (h *valueHistory) problem() error {
 	if failed == nil {
 		return nil
 	}
-	return errors.New(keepsLastValues + "the reload failed with " + strings.Join(failed, " and with "))
+	all := strings.Join(failed, " and with ")
+	return errors.New(keepsLastValues + "the reload failed with " + all)
 }
 
 // keepsLastValues begins each warning about values that are not in the file.

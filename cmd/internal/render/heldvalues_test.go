@@ -74,8 +74,8 @@ func (h *valuesHost) restart() {
 	h.holdStored(h.now, defaultTiming)
 }
 
-// play reads steps. A step has writes that share one poll, separated by "|". The reload of a step that
-// ends with "..." does not finish. "restart" restarts the command.
+// play reads steps. A step has writes that share one poll, separated by "|". The reload of a step
+// that ends with "..." does not finish. "restart" restarts the command.
 func (h *valuesHost) play(steps []string) {
 	for _, step := range steps {
 		writes, isInterrupted := strings.CutSuffix(step, "...")
@@ -236,8 +236,8 @@ func TestRandomWritesAreNeverSplit(t *testing.T) {
 	}
 }
 
-// splitsAWrite reports whether a write of both names lies between the writes of host and port, or is
-// the later of them.
+// splitsAWrite reports whether a write of both names lies between the writes of host and port, or
+// is the later of them.
 func splitsAWrite(steps []string, host, port string) bool {
 	stepOf := func(pair string) int {
 		for i, step := range steps {

@@ -18,8 +18,8 @@ import (
 // The loop and the reloader use a liveFile concurrently.
 type liveFile struct {
 	path string
-	// hasPIDFile reports that the reload command only signals a program, which keeps its configuration
-	// after a failed reload. The good text changes nothing for such a program.
+	// hasPIDFile reports that the reload command only signals a program, which keeps its
+	// configuration after a failed reload. The good text changes nothing for such a program.
 	hasPIDFile bool
 
 	mu     sync.Mutex
@@ -48,10 +48,14 @@ type content struct {
 }
 
 func contentOf(p *page) *content {
-	return &content{text: p.text, servers: p.serversDigest(), template: p.template, values: p.values, asked: p.asked}
+	return &content{
+		text: p.text, servers: p.serversDigest(), template: p.template,
+		values: p.values, asked: p.asked,
+	}
 }
 
-// differsOnlyInServers reports whether c has other servers than old, but the same template and values.
+// differsOnlyInServers reports whether c has other servers than old, but the same template and
+// values.
 func (c *content) differsOnlyInServers(old *content) bool {
 	oldTexts := old.values.texts()
 	for name, text := range c.asked {
@@ -237,9 +241,9 @@ func (f *liveFile) withdraw(failed *content) (bool, error) {
 	return err == nil, err
 }
 
-// isOutdatedBy reports whether the command must not get the good text in place of c. It may send the
-// file to an API, which would get dead servers back. That is worth the risk only if a person has
-// changed something that the program may reject. The caller holds mu.
+// isOutdatedBy reports whether the command must not get the good text in place of c. It may send
+// the file to an API, which would get dead servers back. That is worth the risk only if a person
+// has changed something that the program may reject. The caller holds mu.
 func (f *liveFile) isOutdatedBy(c *content) bool {
 	if f.hasPIDFile || f.good == nil || c == nil {
 		return false

@@ -61,7 +61,7 @@ type timing struct {
 	reloadTimeout          time.Duration
 	childTimeout           time.Duration // for the new process of a load, also of the operator's
 	backoffMin, backoffMax time.Duration // after a failed reload
-	rejectedMax            time.Duration // backoffMax after a load that HAProxy has rejected, or for a value
+	rejectedMax            time.Duration // backoffMax for a rejectedLoad, and for a value
 	heldMin                time.Duration // until the retry of a value that has failed twice
 	boot                   time.Duration // for the program to start, if the template was rejected
 	remind                 time.Duration // between log lines about a lasting problem

@@ -32,7 +32,8 @@ func validateReload(command, pidFile string) error {
 		return fmt.Errorf("invalid -reload %q: want a command; the shell would treat this as an option", command)
 	}
 	if output, err := procgroup.SyntaxTest(command).CombinedOutput(); err != nil {
-		return fmt.Errorf("invalid -reload %q: %w", command, tail(output).explain(fmt.Errorf("the shell failed with %w", err)))
+		err = fmt.Errorf("the shell failed with %w", err)
+		return fmt.Errorf("invalid -reload %q: %w", command, tail(output).explain(err))
 	}
 	return nil
 }
@@ -64,14 +65,17 @@ type reloadResult struct {
 	request uint64
 	err     error
 	offered *content // the text of the attempt; nil if it had none, or is in progress
-	// isTextAtFault reports that the program has loaded the previous file after it rejected a later one.
+	// isTextAtFault reports that the program has loaded the previous file after it rejected a later
+	// one.
 	isTextAtFault bool
-	wasStopped    bool // there is a pid file, and its process was not running when the attempt began
+	// wasStopped reports that the process in the pid file was not running when the attempt began.
+	wasStopped bool
 }
 
 func newReloader(o Options, t timing) *reloader {
 	return &reloader{
-		command: o.Reload, pidFile: o.PIDFile, timing: t, file: &liveFile{path: o.Out, hasPIDFile: o.PIDFile != ""},
+		command: o.Reload, pidFile: o.PIDFile, timing: t,
+		file:     &liveFile{path: o.Out, hasPIDFile: o.PIDFile != ""},
 		requests: make(chan struct{}, 1), results: make(chan reloadResult),
 	}
 }

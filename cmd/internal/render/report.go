@@ -34,8 +34,9 @@ func printLines(w io.Writer) lineLog {
 	}
 }
 
-// queueLines returns a log that never waits for w, and is safe for concurrent use. A list must follow
-// the cluster even if its log is not read. flush waits up to flushTimeout for the queued lines.
+// queueLines returns a log that never waits for w, and is safe for concurrent use. A list must
+// follow the cluster even if its log is not read. flush waits up to flushTimeout for the queued
+// lines.
 func queueLines(w io.Writer) (log lineLog, flush func()) {
 	j := journal.New(journal.Options{})
 	j.AddSink(w, levelInfo)

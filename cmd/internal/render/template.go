@@ -140,7 +140,8 @@ func sampleLists(c checks, servers byte) lists {
 		sample.servers = append(sample.servers, serverlist.Server{Name: fmt.Sprintf("member-%02d.example.com", i), Addr: addr})
 	}
 	sample.self = sample.servers[0].Name
-	all := lists{membersKey: sample, valuesKey: {values: valueSet{worked: map[string]string{}}, isSample: true}}
+	noValues := valueSet{worked: map[string]string{}}
+	all := lists{membersKey: sample, valuesKey: {values: noValues, isSample: true}}
 	for service := range c {
 		all[service] = sample
 	}
@@ -157,7 +158,8 @@ func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 	return input[valuesKey].values.executeUsable(func(values valueSet) (*page, error) {
 		p, err := l.execute(ctx, input, values, nil)
 		if err == nil && len(p.idle) > 0 {
-			// nginx rejects a weight of 0. Only an execution shows for which lists the template uses weights.
+			// nginx rejects a weight of 0. Only an execution shows for which lists the template
+			// uses weights.
 			return l.execute(ctx, input, values, p.idle)
 		}
 		return p, err

@@ -22,7 +22,8 @@ const (
 	// valuesBackoffPolls is the number of poll intervals between requests to an agent that has
 	// rejected one. An agent without values logs an error for each.
 	valuesBackoffPolls = 5
-	// sampleValue stands for a value without a default in a trial. Such a value is usually an address.
+	// sampleValue stands for a value without a default in a trial. Such a value is usually an
+	// address.
 	sampleValue = "192.0.2.1"
 
 	errNoValues unknownList = "the agent has not sent the values yet, and none are stored"
@@ -47,7 +48,7 @@ func (p *page) value(name string, fallback ...string) (string, error) {
 	p.asked[name] = text
 	switch {
 	case isUnprintable(text):
-		return "", badValue{name, "must be an address with a port, or have only letters, digits and -._:/+@"}
+		return "", badValue{name, "may have only letters, digits and -._:/+@"}
 	case text != "":
 		return text, nil
 	case len(fallback) == 1:
@@ -151,7 +152,8 @@ func (k *keeper) judgeValues(r reloadResult) {
 	}
 	inFile := k.output.current
 	if r.err != nil && (inFile == nil || !maps.Equal(inFile.asked, r.offered.asked)) {
-		return // the program may have read the later values, and the next attempt is already requested
+		// The program may have read the later values, and the next attempt is already requested.
+		return
 	}
 	if k.state.judge(time.Now(), k.timing, r) {
 		k.noteNewValues()
@@ -165,15 +167,16 @@ func (k *keeper) settleValues(now time.Time) {
 		return
 	}
 	inFile := k.output.current
-	isLoaded := inFile != nil && (k.options.Reload == "" || k.drains.loaded == k.reloader.latest.Load())
-	if isLoaded && k.state.confirm(inFile.values.changes) {
+	isLoaded := k.options.Reload == "" || k.drains.loaded == k.reloader.latest.Load()
+	if inFile != nil && isLoaded && k.state.confirm(inFile.values.changes) {
 		k.noteNewValues()
 	}
 	if k.isOutdated || k.executor.isBusy() {
 		return // the page is not that of the present values
 	}
 	if k.err != nil && k.state.endTrials() {
-		// The template may need the value, as when it has no default. No reload would end the trial.
+		// The template may need the value, as when it has no default. No reload would end the
+		// trial.
 		k.isOutdated = true
 		return
 	}

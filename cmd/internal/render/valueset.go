@@ -82,7 +82,8 @@ func (all skippedChanges) has(c *pendingChange) bool {
 func (all skippedChanges) problem() error {
 	var parts []string
 	for _, s := range all {
-		parts = append(parts, fmt.Sprintf("the template cannot use %s: %v", describeTexts(s.change.Texts), s.cause))
+		texts := describeTexts(s.change.Texts)
+		parts = append(parts, fmt.Sprintf("the template cannot use %s: %v", texts, s.cause))
 	}
 	if parts == nil {
 		return nil

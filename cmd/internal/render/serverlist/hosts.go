@@ -150,7 +150,8 @@ func (v indexedView) reasonToRemove(now time.Time, known host) string {
 // reasonForAbsence is reasonToRemove for a host that is not among the members.
 func (v indexedView) reasonForAbsence(now time.Time, known host) string {
 	hasDisappeared := known.connection == v.Connection
-	isPruned := hasDisappeared || v.Removed[known.Name] || v.provesPrune(now, known.Name, known.Seen)
+	isPrunedUnseen := v.Removed[known.Name] || v.provesPrune(now, known.Name, known.Seen)
+	isPruned := hasDisappeared || isPrunedUnseen
 	// If no agent has kept its list of members, that must not end the alerts about a dead host.
 	isStillFailed := now.Sub(known.FailedAt) < ReserveAfter && !v.occupied[known.Addr]
 	mayReturn := isStillFailed || v.mayRestart(now, known) || v.mayBeJoining(now, known.Seen)

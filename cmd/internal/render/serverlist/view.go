@@ -24,8 +24,8 @@
 //     check outnumber all other servers that work or are drained, their agents were probably
 //     stopped by mistake, and these reserves are listed.
 //     The log and the manual do not use the word "reserve".
-//   - A member that was locked out is no reserve, and neither is one that was pruned while the agent
-//     was down, because the agent may have missed a lock-out.
+//   - A member that was locked out is no reserve, and neither is one that was pruned while the
+//     agent was down, because the agent may have missed a lock-out.
 //   - A service that loses its last server keeps its previous list, even if that address is reused.
 //     Only a lock-out can leave a list empty.
 //   - An agent that is cut off can take half a minute to report that, so the checks begin early, as
@@ -94,8 +94,8 @@ const (
 	reasonPrunedUnseen = "the member was pruned while this command or its agent was not running"
 )
 
-// isNearSwitch reports whether a member that was pruned at the given time was locked out. The switch
-// prunes such members within seconds. A member that has only failed or left may be trusted.
+// isNearSwitch reports whether a member that was pruned at the given time was locked out. The
+// switch prunes such members within seconds. A member that has only failed or left may be trusted.
 func (v View) isNearSwitch(prunedAt time.Time) bool {
 	return !v.KeySwitchedAt.IsZero() && prunedAt.Sub(v.KeySwitchedAt) < ForgetAfter
 }
@@ -107,8 +107,8 @@ func (v View) isLockingOut(now time.Time, m Member) bool {
 }
 
 // provesPrune reports whether a member that is not in Members must have been pruned after it was
-// seen. The cluster has watched since before that time, so the agent would otherwise list the member
-// as failed or left.
+// seen. The cluster has watched since before that time, so the agent would otherwise list the
+// member as failed or left.
 func (v View) provesPrune(now time.Time, name string, seen time.Time) bool {
 	if !v.Trusted || v.WatchedSince.IsZero() || v.WithoutTags[name] {
 		return false
