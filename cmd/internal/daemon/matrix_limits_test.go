@@ -22,7 +22,57 @@ type knownLimit struct {
 	always, sometimes []fault
 }
 
-var knownLimits = []knownLimit{}
+const (
+	// A load balancer with a TCP check has no request that it could time, so it believes the agents.
+	cannotTime = "the load balancer cannot time the queue"
+	// A pass on another port is no substitute, because another site may have taken over the address.
+	cannotCheck = "the load balancer cannot check a server in place of its agent"
+	// The remedy is a longer -drain.
+	hidesQueue = "the check does not show that the queue outlasts -drain"
+)
+
+var knownLimits = []knownLimit{
+	{
+		reason: cannotTime, setups: "script-tcp",
+		situations: "peak peak+agent-dies peak+lb-agent-restarts peak+render-restarts peak+full-backlog",
+		always:     []fault{othersUnlisted, victimUnlisted},
+	},
+	{reason: cannotTime, setups: "script-tcp", situations: "agent-dies+peak", always: []fault{othersUnlisted}},
+	{
+		reason: cannotTime, setups: "script-tcp", servers: 5,
+		situations: "peak+crash peak+hang peak+500 peak+host-dies",
+		always:     []fault{othersUnlisted},
+	},
+	{
+		// Both servers count as down, and a list keeps the last ones.
+		reason: cannotTime, setups: "script-tcp", servers: 2,
+		situations: "peak+crash peak+hang peak+500 peak+host-dies",
+		always:     []fault{othersUnlisted, victimStays},
+	},
+	{
+		reason: cannotTime, setups: "script-tcp", servers: 5,
+		situations: "peak+good-release good-release+peak peak+release-500 peak+release-crash peak+release-hang",
+		always:     []fault{severalUnlisted},
+	},
+	{
+		// The first server with the fix is the only one in the list, and stays overloaded.
+		reason: cannotTime, setups: "script-tcp", situations: "peak+faster-release",
+		sometimes: []fault{endsWith(2, "v1")},
+	},
+	{
+		reason: cannotCheck, setups: "dropped", situations: "agent-dies agent-dies+peak peak+agent-dies",
+		always: []fault{victimUnlisted},
+	},
+	{
+		// All checks fail, so all servers stay, unless one result comes a step later than the others.
+		reason: cannotCheck, setups: "dropped", situations: "lb-agent-restarts",
+		sometimes: []fault{othersUnlisted, victimUnlisted},
+	},
+	{
+		reason: hidesQueue, setups: "static tcp", situations: "peak+good-release peak+release-crash",
+		always: []fault{requestsCutOff},
+	},
+}
 
 func (l knownLimit) has(c matrixCell) bool {
 	hasSetup := slices.Contains(strings.Fields(l.setups), c.setup.name)
