@@ -7,8 +7,6 @@ import verify
 from agent import Finding, parse_finding
 from state import Before
 
-STALE = "/a b.conf has been stale for 1m5s: "
-
 
 def about_list(code: str, file: str) -> Finding:
     return parse_finding({"id": "render", "result": "warn", "text": "any", "code": code,
@@ -39,23 +37,3 @@ class Findings(unittest.TestCase):
         ]:
             with self.subTest(before=before, arguments=arguments):
                 self.assertEqual(verify.is_new_fault(finding, before, arguments), is_new)
-
-    def test_the_text_does_not_override_a_code(self) -> None:
-        entry = {"id": "render", "result": "warn", "text": STALE + "cannot reload: no",
-                 "code": "list-stale", "file": "/web"}
-        self.assertEqual(parse_finding(entry).code, "list-stale")
-
-    def test_findings_of_the_last_release_get_their_codes(self) -> None:
-        for text, code, file in [
-            ("serf render keeps /a b.conf current", "list-current", "/a b.conf"),
-            (STALE + "cannot reload: exit status 1", "list-rejected", "/a b.conf"),
-            (STALE + '"cannot reload: two\\nlines"', "list-rejected", "/a b.conf"),
-            (STALE + "cannot write /a b.conf: disk full", "list-rejected", "/a b.conf"),
-            (STALE + "cannot update /a b.conf: cannot reload", "list-stale", "/a b.conf"),
-            ("web2 (10.0.0.4:7946): another encryption key than that of this agent",
-             "other-key", ""),
-            ("/a b.conf is no longer kept current: its serf render has exited", "", ""),
-        ]:
-            with self.subTest(text):
-                finding = parse_finding({"id": "any", "result": "warn", "text": text})
-                self.assertEqual((finding.code, finding.file), (code, file))

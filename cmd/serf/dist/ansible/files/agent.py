@@ -11,15 +11,6 @@ import host
 import state
 from data import Settings, Tags
 
-# The agent of the last release, which runs before an upgrade and after a downgrade, sends no codes.
-# These are its texts, by code. The release after this one can delete them.
-TEXTS_OF_LAST_RELEASE = {
-    "list-current": "serf render keeps (?P<file>.*) current$",
-    "list-rejected": r"(?P<file>.*?) has been stale for \S+: \"?cannot (reload|write )",
-    "list-stale": "(?P<file>.*?) has been stale for ",
-    "other-key": ".*: another encryption key than that of this agent",
-}
-
 
 @dataclass
 class Member:
@@ -44,13 +35,8 @@ class Finding:
 
 def parse_finding(entry: dict[str, str]) -> Finding:
     """Returns the finding in an entry of doctor's JSON."""
-    finding = Finding(entry["id"], entry["result"], entry["text"], entry.get("remedy", "none"),
-                      entry.get("code", ""), entry.get("file", ""))
-    for code, pattern in TEXTS_OF_LAST_RELEASE.items():
-        match = re.match(pattern, finding.text)
-        if match and not finding.code:
-            finding.code, finding.file = code, match.groupdict().get("file", "")
-    return finding
+    return Finding(entry["id"], entry["result"], entry["text"], entry.get("remedy", "none"),
+                   entry.get("code", ""), entry.get("file", ""))
 
 
 def is_running() -> bool:

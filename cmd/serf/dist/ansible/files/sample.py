@@ -24,11 +24,7 @@ def require_accepted(unit: str, out: str) -> None:
     command, variables = words(f"/proc/{pid}/cmdline"), words(f"/proc/{pid}/environ")
     if not any(word.endswith(out) for word in command):
         return
-    # The last release lacks -sample. The release after this one can require a success.
-    text = host.run(*command, "-sample", check=False,
-                    env=dict(word.partition("=")[::2] for word in variables))
-    if text.returncode != 0:
-        return
+    text = host.run(*command, "-sample", env=dict(word.partition("=")[::2] for word in variables))
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "text").write_text(text.stdout, encoding="utf-8")
         result = host.run("unshare", "--mount", "sh", "-c", TEST, folder, out, check=False)

@@ -142,7 +142,7 @@ def main(inventory: Inventory, orders: Orders) -> None:
 
 
 def prune_again(running: Agent, names: list[str]) -> None:
-    """A load balancer that missed a lock-out keeps the excluded servers until it sees a prune."""
+    """A load balancer that missed a lock-out may keep the excluded servers until a prune."""
     members = {member["name"] for member in running.ask("members")["members"]}
     for name in names:
         if name not in members:  # Otherwise a new host has taken the name.
