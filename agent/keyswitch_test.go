@@ -179,53 +179,58 @@ func followIf(switches bool, a *Agent) {
 	}
 }
 
-// lateRequests is a transport that opens its streams immediately, but delays their requests by a
-// second once it is slow.
+// lateRequests is a transport that calls a function between opening a stream and sending its request.
 type lateRequests struct {
 	*memnet.Endpoint
-	isSlow atomic.Bool
+	onOpen atomic.Pointer[func()]
 }
 
 func (s *lateRequests) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 	conn, err := s.Endpoint.Dial(ctx, to)
-	if s.isSlow.Load() {
-		time.Sleep(time.Second)
+	if onOpen := s.onOpen.Load(); onOpen != nil {
+		time.Sleep(100 * time.Millisecond) // the peer accepts the stream
+		(*onOpen)()
 	}
 	return conn, err
 }
 
-// pairWithSlowPeer returns an agent that expects a key, and a peer whose requests are slow.
-func (w *world) pairWithSlowPeer() (trusted, excluded *Agent) {
+// pairWithLateRequests returns an agent that expects a key, and its peer. If switches is set, the
+// agent switches as soon as the peer opens a stream while isDue.
+func (w *world) pairWithLateRequests(switches bool, isDue func(peer *Agent) bool) (trusted, excluded *Agent) {
 	streams := &lateRequests{Endpoint: w.endpoint(2)}
 	trusted = w.start(1, w.withOldKey)
 	excluded = w.start(2, w.withOldKey, func(c *Config) { c.Transport = streams })
 	w.join(excluded, addr(1).String())
 	w.pass(15 * time.Second)
 	w.expect(trusted)
-	streams.isSlow.Store(true)
+	expected := trusted.keys.Expected()
+	streams.onOpen.Store(new(func() {
+		if switches && isDue(excluded) {
+			trusted.followSwitch(expected)
+		}
+	}))
 	return trusted, excluded
 }
 
 func TestSwitchDropsAValueOnAnOpenStream(t *testing.T) {
+	hasValue := func(a *Agent) bool { return a.values.Replica().Table.Entries["db"].Text == "bad" }
 	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
-		trusted, excluded := w.pairWithSlowPeer()
+		trusted, excluded := w.pairWithLateRequests(switches, hasValue)
 		w.lose(1)
-		time.AfterFunc(500*time.Millisecond, func() { followIf(switches, trusted) })
 		// The result only says which members have confirmed the value.
 		_, _ = excluded.SetValues(w.t.Context(), map[string]string{"db": "bad"})
-		return trusted.values.Replica().Table.Entries["db"].Text == "bad"
+		return hasValue(trusted)
 	})
 }
 
 func TestSwitchDropsARunOnAnOpenStream(t *testing.T) {
 	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
-		trusted, excluded := w.pairWithSlowPeer()
+		trusted, excluded := w.pairWithLateRequests(switches, func(*Agent) bool { return true })
 		var hasRun atomic.Bool
 		trusted.ForRuns().Serve(func(context.Context, runlink.Request) []byte {
 			hasRun.Store(true)
 			return []byte("ok")
 		})
-		time.AfterFunc(500*time.Millisecond, func() { followIf(switches, trusted) })
 		_, _ = excluded.ForRuns().Exchange(w.t.Context(), addr(1), []byte("run")) // it cannot read a reply
 		return hasRun.Load()
 	})
