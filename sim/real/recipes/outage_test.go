@@ -59,13 +59,15 @@ func testGossipIsCut(s *site) {
 		lb.Kill()
 		lb.MustStart(s)
 	}
-	w.awaitKept("the member is not in the agent's list")
+	// An agent that is alone lists no departed members. The other two get them from each other.
+	const isAbsent = "the member has failed|the member is not in the agent's list"
+	w.awaitKept(isAbsent)
 	w.wantNoRemovals()
 	for _, lb := range w.balancers {
 		lb.sh("systemctl restart " + lb.unit)
 		lb.awaitRenderLog("render: reloaded")
 	}
-	w.awaitKept("the member is not in the agent's list")
+	w.awaitKept(isAbsent)
 	w.wantNoRemovals()
 
 	web2.setHealthy(false)

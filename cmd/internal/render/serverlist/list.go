@@ -204,7 +204,7 @@ func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, re
 	if !useReserves {
 		return false, reason
 	}
-	return true, reason + ", but most working servers have no agent, which is probably a mistake"
+	return true, reason + ", but most working servers have no agent, which is probably a mistake; " + e.verdict()
 }
 
 // changes returns the decisions that differ from those of the last call, sorted by name.
