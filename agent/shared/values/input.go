@@ -21,7 +21,10 @@ const InputBytesMax = 2 << 20
 // DecodeBackup returns the texts in the output of "serf values -format=json", or in the file of an
 // agent.
 func DecodeBackup(content []byte) (map[string]string, error) {
-	const form = `want the output of serf values -format=json, as in {"values":{"x":{"value":"on"}}}`
+	const (
+		example = `{"values":{"x":{"value":"on"}}}`
+		form    = "want the output of serf values -format=json, as in " + example
+	)
 	var backup struct {
 		Format int                         `json:"serf_values"`
 		Values map[string]valuetable.Value `json:"values"`
@@ -33,7 +36,8 @@ func DecodeBackup(content []byte) (map[string]string, error) {
 		// A damaged file gets the same suffix as one that is only set aside.
 		_, table, err := decodeFile(file.Text(content))
 		if err != nil {
-			return nil, fmt.Errorf("the agent's file is damaged or was edited: %w", err)
+			return nil, fmt.Errorf("the agent's file is damaged or was edited (%w); "+
+				"check its values, and write them as in %s", err, example)
 		}
 		backup.Values = table.Values()
 	}
