@@ -1,6 +1,7 @@
 package values_test
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"sync"
@@ -57,6 +58,30 @@ func TestChangeInAFullTableCostsItsOwnSize(t *testing.T) {
 		if total := streamBytes(wires); total > 2000*len(wires) {
 			s.t.Errorf("the streams had %d bytes, want at most 2,000 for each host", total)
 		}
+	}, withoutDisks)
+}
+
+// Members that fetched a change while the writer sends it would slow the write down.
+func TestWriteTakesOneStreamForEachMember(t *testing.T) {
+	withSite(t, 0, func(s *site) {
+		const hosts, askedFirst = 12, 4
+		wires := s.startWired(hosts)
+		s.set(0, "first")
+		s.Pass(time.Minute)
+		streamBytes(wires)
+		s.set(0, "on")
+		for i, w := range wires {
+			packets, streams := w.take()
+			want := 0
+			if i == 0 {
+				want = askedFirst + hosts - 1
+			}
+			testutil.Want(s.t, fmt.Sprint("requests of host ", i), bytes.Count(streams, []byte("_serf_values")), want)
+			testutil.Want(s.t, fmt.Sprint("offers of host ", i), bytes.Count(packets, []byte("ValueSum")), 0)
+		}
+		s.Pass(2 * time.Second)
+		packets, _ := wires[0].take()
+		testutil.Want(s.t, "an offer follows", bytes.Contains(packets, []byte("ValueSum")), true)
 	}, withoutDisks)
 }
 

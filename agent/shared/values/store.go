@@ -259,12 +259,16 @@ func (s *Store) write(ctx context.Context, user string,
 		before   int64
 		rejected error
 	)
+	write := (*membership.ValueKeeper).WriteForPush
+	if len(s.others()) > deliveredMax { // some members get the change only by gossip
+		write = (*membership.ValueKeeper).Write
+	}
 	stopped := s.cfg.InLoop(func(now time.Time, k *membership.ValueKeeper) {
 		table := k.Replica().Table
 		before = table.Latest()
 		texts, rejected = choose(table)
 		if rejected == nil {
-			rejected = k.Write(now, texts, user)
+			rejected = write(k, now, texts, user)
 		}
 	})
 	if stopped != nil {

@@ -47,6 +47,8 @@ type Keeper struct {
 
 	isOff   bool // see Disable
 	replica *valuetable.Replica
+	// offerAt is when the table is offered, or env.Never if it has been since its last change.
+	offerAt int64
 	// wanted is the latest offer that differs and whose fetch has not started, or the zero value.
 	wanted  wire.JoinIntent
 	fetches []fetch // in progress, oldest first
@@ -78,6 +80,7 @@ func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, goss
 	return Keeper{
 		cfg: cfg, env: e, node: node, table: table, gossip: gossip, newQuery: newQuery,
 		replica: &valuetable.Replica{Keys: valuetable.NewOrigin(cfg.Keys)},
+		offerAt: env.Never,
 	}
 }
 
@@ -89,13 +92,32 @@ func (k *Keeper) Replica() *valuetable.Replica { return k.replica }
 
 // Set replaces the replica, and offers a new table to the other members.
 func (k *Keeper) Set(now time.Time, r valuetable.Replica) {
+	if isNew := k.replace(r); isNew {
+		k.offer(now)
+	}
+}
+
+// setPushed is Set for a table that a writer may be sending to each member. An immediate offer would
+// make the members that it has not reached yet fetch the change in addition.
+func (k *Keeper) setPushed(now time.Time, r valuetable.Replica) {
+	if isNew := k.replace(r); isNew {
+		k.offerAt = min(k.offerAt, k.env.At(now)+int64(k.cfg.ProbeInterval))
+	}
+}
+
+func (k *Keeper) replace(r valuetable.Replica) (isNew bool) {
 	r = r.Settled()
-	isNew := r.Sum != k.replica.Sum
+	isNew = r.Sum != k.replica.Sum
 	k.replica = &r
-	if isNew && k.table.Present() > 1 {
+	k.env.MarkChanged()
+	return isNew
+}
+
+func (k *Keeper) offer(now time.Time) {
+	k.offerAt = env.Never
+	if k.table.Present() > 1 {
 		k.gossip.PushOnce(now, spread.Intents, k.AppendOffer(nil))
 	}
-	k.env.MarkChanged()
 }
 
 // SetKeys notes the installed keys. A table must have a new key in its file before the old one is
@@ -116,6 +138,16 @@ func (k *Keeper) Write(now time.Time, texts map[string]string, user string) erro
 	r, err := k.replica.Write(texts, k.env.Name(), user, now)
 	if err == nil {
 		k.Set(now, r)
+	}
+	return err
+}
+
+// WriteForPush is Write for a caller that sends the change to each member itself. The offer follows
+// later, for the members that the caller has not reached.
+func (k *Keeper) WriteForPush(now time.Time, texts map[string]string, user string) error {
+	r, err := k.replica.Write(texts, k.env.Name(), user, now)
+	if err == nil {
+		k.setPushed(now, r)
 	}
 	return err
 }
@@ -176,7 +208,7 @@ func (k *Keeper) Deadline() int64 {
 	if i := slices.IndexFunc(k.fetches, fetch.isUnsent); i >= 0 {
 		return k.fetches[i].at
 	}
-	return k.nextStart()
+	return min(k.nextStart(), k.offerAt)
 }
 
 // nextStart returns when the wanted table is fetched. A running fetch usually brings it, too.
@@ -192,9 +224,13 @@ func (k *Keeper) nextStart() int64 {
 	return k.retryAt
 }
 
-// Fire sends the requests that are due.
+// Fire sends the offer and the requests that are due.
 func (k *Keeper) Fire(now time.Time) {
-	if at := k.env.At(now); k.nextStart() <= at {
+	at := k.env.At(now)
+	if k.offerAt <= at {
+		k.offer(now)
+	}
+	if k.nextStart() <= at {
 		if k.isWorthFetching(k.wanted) { // another fetch may have brought the table meanwhile
 			request := k.replica.Request(k.wanted.Node, valuetable.NoEntries)
 			k.fetches = append(k.fetches, fetch{request: &request, at: at})
@@ -305,7 +341,7 @@ func (k *Keeper) OnRequest(now time.Time, q *valuetable.Message) *valuetable.Mes
 		return nil
 	}
 	r, reply := k.replica.OnRequest(q)
-	k.Set(now, r)
+	k.setPushed(now, r)
 	return &reply
 }
 

@@ -117,7 +117,11 @@ func BenchmarkValueWriter(b *testing.B) {
 		writer.MustRun(b, "values", "-set", "x=first") // meanwhile, the work of the join ends
 		return func(change string) float64 {
 			before := cpuTime()
-			b.Log(strings.SplitN(writer.MustRun(b, "values", "-set", change), "\n", 2)[0])
+			output := writer.MustRun(b, "values", "-set", change)
+			if strings.Contains(output, "when they return") {
+				first, _, _ := strings.Cut(output, "\n")
+				b.Logf("the machine is too busy, so a write has ended early and has cost less: %s", first)
+			}
 			return float64((cpuTime() - before).Milliseconds())
 		}
 	})
