@@ -219,7 +219,8 @@ func (k *Keeper) nextStart() int64 {
 	case n > 0 && k.replica.Sum == 0: // several whole tables would fill a slow link
 		return env.Never
 	case n > 0:
-		return max(k.retryAt, k.fetches[n-1].at+int64(k.cfg.ProbeTimeout))
+		// A fetch takes two round trips, but a second longer if its handshake loses a segment.
+		return max(k.retryAt, k.fetches[n-1].at+int64(k.cfg.ProbeTimeout)/3)
 	}
 	return k.retryAt
 }
