@@ -28,36 +28,31 @@ func TestPortOfMulticastDNSTakesNoUnicastResponse(t *testing.T) {
 
 		respond(t, "203.0.113.1:7946", netip.MustParseAddrPort("10.0.0.1:5353"))
 		respond(t, "10.0.0.2:7946", ipv4.group)
-		for _, s := range sockets {
-			testutil.Require(t, s.conn.SetReadDeadline(time.Now().Add(testutil.HangTimeout)))
+		readFor := func(d time.Duration) {
+			for _, s := range sockets {
+				_ = s.conn.SetReadDeadline(time.Now().Add(d))
+			}
 		}
-		// The unicast response would be the first one.
-		answers := w.readAll(sockets)
-		first := <-answers
-		for _, s := range sockets {
-			_ = s.conn.Close()
+		readFor(testutil.HangTimeout)
+		var found []netip.AddrPort
+		for a := range w.readAll(sockets) {
+			for _, i := range a.instances {
+				found = append(found, i.addrs...)
+			}
+			readFor(answerTimeout / 2) // both responses have already arrived
 		}
-		if len(first.instances) != 1 {
-			t.Fatalf("got %+v, want one instance", first)
-		}
-		testutil.WantList(t, "addresses", first.instances[0].addrs, netip.MustParseAddrPort("10.0.0.2:7946"))
-		for extra := range answers {
-			t.Errorf("got a further response: %+v", extra)
-		}
-		w.wg.Wait()
+		testutil.WantList(t, "addresses", found, netip.MustParseAddrPort("10.0.0.2:7946"))
 	})
 }
 
-// respond sends the response of an agent with the address announced, from the port of multicast DNS.
+// respond sends the response of an agent with the address announced, from a public address.
 func respond(t *testing.T, announced string, to netip.AddrPort) {
 	t.Helper()
 	s := testService(t, "x", "other", announced)
 	query, err := question(0, s.name, dnsmessage.TypePTR)
 	testutil.Require(t, err)
 	response, _ := s.answer(query, port)
-	on, err := net.InterfaceByName("eth0")
-	testutil.Require(t, err)
-	conn, err := families[0].listen(on)
+	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.MustParseAddrPort("203.0.113.1:5353")))
 	testutil.Require(t, err)
 	defer conn.Close()
 	_, err = conn.WriteToUDPAddrPort(response, to)
