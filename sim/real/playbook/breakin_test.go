@@ -52,7 +52,7 @@ func addLists(s *site) {
 	s.on("web1 web3", "sudo serf tags -set port_memcached=80")
 	s.on("web3", "sudo serf tags -set port_api=80")
 	for _, path := range []string{"/etc/serf/render/memcached.tmpl", "/etc/serf/render/memcached.conf"} {
-		s.put("lb1", path, s.block("examples/lists.txt", "`"+path+"`:"))
+		s.put("lb1", path, s.block("peer-lists.md", "`"+path+"`:"))
 	}
 	s.on("lb1", `cd /etc/serf/render; echo '`+api+`' >>nginx.tmpl; sed -i 's/-out=/-check=api=tcp &/' nginx.conf
 		systemctl restart serf-render@nginx serf-render@memcached`)
