@@ -100,13 +100,18 @@ func (l *loop) replaceAllKeys(now time.Time, ring *Keyring) error {
 	return nil
 }
 
-// announceToSome sends the alive message of this agent to switchFanout random members.
+// announceToSome sends the alive message of this agent to some members.
 func (a *Agent) announceToSome(view *membership.View) {
-	peers := slices.DeleteFunc(slices.Clone(view.Members), func(m *Member) bool {
+	for _, m := range a.somePeers(view.Members) {
+		a.announceTo(m.Addr)
+	}
+}
+
+// somePeers returns up to switchFanout random members that are alive or leaving, except this agent.
+func (a *Agent) somePeers(members []*Member) []*Member {
+	peers := slices.DeleteFunc(slices.Clone(members), func(m *Member) bool {
 		return m.Name == a.name || !membership.IsPresent(m)
 	})
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	for _, m := range peers[:min(len(peers), switchFanout)] {
-		a.announceTo(m.Addr)
-	}
+	return peers[:min(len(peers), switchFanout)]
 }

@@ -12,6 +12,7 @@ import (
 	"serf/agent/internal/keystore"
 	"serf/eventbus"
 	"serf/membership"
+	"serf/swim"
 )
 
 // This file has the command of a lock-out, which runs on one agent: check, switch, confirm and
@@ -145,12 +146,12 @@ func (o *lockOut) check(ctx context.Context, force bool) (objections map[string]
 // members, because one that has the key by mistake would follow the switch.
 func (o *lockOut) askForProofs(ctx context.Context) (keystore.Rings, error) {
 	rings := make(keystore.Rings)
-	for attempt := range lockOutAttempts {
+	for range lockOutAttempts {
 		open := o.present(func(name string) bool { return !hasResponded(rings, name) })
 		if len(open) == 0 {
 			break
 		}
-		if err := o.ask(ctx, open, attempt > 0, rings); err != nil {
+		if err := o.ask(ctx, open, rings); err != nil {
 			return nil, err
 		}
 	}
@@ -274,7 +275,7 @@ func (o *lockOut) confirm() (keystore.Rings, error) {
 		ring, responded := rings[name]
 		return !o.named[name] && (!responded || ring.NotStored) // it may still be writing its file
 	}
-	for attempt := range lockOutAttempts {
+	for range lockOutAttempts {
 		open := o.present(isOpen)
 		if len(open) == 0 {
 			break
@@ -283,7 +284,7 @@ func (o *lockOut) confirm() (keystore.Rings, error) {
 			o.agent.announceTo(m.Addr)
 		}
 		time.Sleep(confirmDelay)
-		if err := o.ask(o.agent.ctx, open, attempt > 0, rings); err != nil {
+		if err := o.ask(o.agent.ctx, open, rings); err != nil {
 			return nil, err
 		}
 	}
@@ -313,20 +314,54 @@ func (o *lockOut) judge(rings keystore.Rings) *KeyResult {
 	return result
 }
 
-// expel begins the removal of the named members from all lists.
+// expel begins the removal of the named members from all lists. It prunes them and reports them as
+// dead, also directly to some ready members.
+//
+// A prune alone would wait for the failure detector, which takes longer the more members fall silent.
+// Each member checks the report with a ping, so one that has the key after all refutes both messages.
 func (o *lockOut) expel(names []string) error {
-	a := o.agent
-	_, err := a.do(a.ctx, command{run: func(l *loop, now time.Time) error {
-		for _, name := range names {
-			l.cluster.Expel(now, name)
-			l.drain()
-		}
+	if len(names) == 0 {
 		return nil
-	}})
+	}
+	a := o.agent
+	peers := a.somePeers(o.present(func(name string) bool { return hasResponded(o.ready, name) }))
+	for _, peer := range peers {
+		a.announceTo(peer.Addr) // it must have switched to read the next packets
+	}
+	reports, err := ask(a.ctx, a, func(l *loop, now time.Time) (reports [][]byte, _ error) {
+		for _, name := range names {
+			l.cluster.Prune(now, name, peers)
+			l.drain()
+			if report := l.reportDead(now, name); report != nil {
+				reports = append(reports, report)
+			}
+		}
+		l.sendNow(now) // a report that overtook its prune would show the member as failed
+		return reports, nil
+	})
 	for _, name := range names {
 		a.rater.NoteGone(name)
 	}
+	for _, report := range reports {
+		for _, peer := range peers {
+			_ = a.link.Send(peer.Addr, report) // an error is like a lost packet
+		}
+	}
 	return err
+}
+
+// reportDead passes a dead message about a member to the failure detector, and returns that message.
+// It returns nil if the member is neither alive nor suspect there.
+func (l *loop) reportDead(now time.Time, name string) []byte {
+	m, isKnown := l.cluster.Detected(name)
+	if !isKnown || m.Status == swim.Dead || m.Status == swim.Left {
+		return nil
+	}
+	dead := swim.DeadMessage{Incarnation: m.Incarnation, Node: []byte(name), From: []byte(l.agent.name)}
+	report := swim.AppendDead(nil, &dead)
+	_ = l.cluster.HandlePacket(now, l.agent.View().Local.Addr, report) // it is well-formed
+	l.drain()
+	return report
 }
 
 // awaitRemoval waits until this agent no longer lists the expelled members, and returns those that
@@ -372,15 +407,16 @@ func (o *lockOut) present(isSelected func(name string) bool) []*Member {
 	})
 }
 
-// ask adds the key lists of members to rings, until all in open have responded. A retry goes
-// directly to these members if they are few, because a query for all takes long in a large cluster.
-func (o *lockOut) ask(ctx context.Context, open []*Member, isRetry bool, rings keystore.Rings) error {
+// ask adds the key lists of members to rings, until all in open have responded. The query goes
+// directly to these members if they are few. Gossip takes long in a large cluster, and may not arrive
+// if most members are locked out.
+func (o *lockOut) ask(ctx context.Context, open []*Member, rings keystore.Rings) error {
 	awaited := make(map[string]bool)
 	for _, m := range open {
 		awaited[m.Name] = true
 	}
 	p := listQuery(eventbus.KeyRequest{Key: []byte{}})
-	if names := slices.Sorted(maps.Keys(awaited)); isRetry && namesThatFit(names) == len(names) {
+	if names := slices.Sorted(maps.Keys(awaited)); namesThatFit(names) == len(names) {
 		p.Nodes = names
 		p.Timeout = namedTimeout
 	}

@@ -132,7 +132,7 @@ func TestLockOutRemovesTheHostFromAllLists(t *testing.T) {
 }
 
 func TestLockOutTimeDoesNotGrowWithExcludedMembers(t *testing.T) {
-	for _, excluded := range []int{1, 5, 40} {
+	for _, excluded := range []int{1, 5, 40, 100} {
 		withWorld(t, func(t *testing.T, w *world) {
 			if excluded > 5 {
 				testutil.Slow(t)

@@ -6,7 +6,6 @@ import (
 	"serf/membership/internal/roster"
 	"serf/membership/internal/spread"
 	"serf/membership/internal/wire"
-	"serf/swim"
 )
 
 // This file has the inputs with which a driver locks hosts out. The driver holds the new key.
@@ -20,12 +19,12 @@ func (c *Cluster) SetKeyProof(proof string, end time.Time) { c.queries.SetKeyPro
 // this member passed that query on under the new key, members that have switched would obey it.
 func (c *Cluster) DropQueries() { c.gossip.Clear(spread.Queries) }
 
-// Expel prunes a member that lacks the cluster's key, and reports it as dead. Unlike ForceLeave, it
-// does not count as a command in progress, so any number of members can be expelled together.
+// Prune is ForceLeave with prune for a member that lacks the cluster's key. It does not count as a
+// command in progress, so any number of members can be pruned together.
 //
-// A prune alone would wait for the failure detector, which takes longer the more members fall silent.
-// The report is checked like that of a peer, so a member that has the key after all refutes both.
-func (c *Cluster) Expel(now time.Time, node string) {
+// It also sends the intent directly to peers. If most members are locked out, most gossip goes to
+// members that cannot read it.
+func (c *Cluster) Prune(now time.Time, node string, peers []*Member) {
 	m := wire.LeaveIntent{LTime: roster.Later(c.table.Time()), Node: node, Prune: true}
 	intent := wire.AppendLeave(nil, m)
 	if c.env.Stopped() || c.gossip.Check(intent) != nil {
@@ -36,10 +35,8 @@ func (c *Cluster) Expel(now time.Time, node string) {
 	c.repair.NoteIntent(m.LTime)
 	c.deliverChanges(now)
 	c.gossip.Push(now, spread.Intents, intent)
-	if member, isKnown := c.node.Lookup(node); isKnown {
-		dead := swim.DeadMessage{Incarnation: member.Incarnation, Node: []byte(node), From: []byte(c.env.Name())}
-		_ = c.node.HandlePacket(now, c.env.Addr(), swim.AppendDead(nil, &dead)) // it is well-formed
-		c.drainSwim(now)
+	for _, peer := range peers {
+		c.gossip.Send(now, peer.Addr, intent, false)
 	}
 	c.endInput(now)
 }
