@@ -29,11 +29,12 @@ type ValueQuery = valuetable.Query
 type ValueResult = valuetable.Result
 
 // Values returns the values that all members share, as "serf values" does, and a channel that is
-// closed when they may have changed. The map must not be modified, and lacks names that are not set.
+// closed when they may have changed. The map must not be modified, and lacks names that are not
+// set.
 //
-// Like the other methods for values, it needs Config.SharesValues. Call [Agent.Join] first. An agent
-// that has not received the values yet waits for them for about 10 s, and then fails. An agent that
-// is cut off later returns the last values that it has received.
+// Like the other methods for values, it needs Config.SharesValues. Call [Agent.Join] first. An
+// agent that has not received the values yet waits for them for about 10 s, and then fails. An
+// agent that is cut off later returns the last values that it has received.
 func (a *Agent) Values(ctx context.Context) (_ map[string]Value, changed <-chan struct{}, _ error) {
 	if err := a.checkValues(ctx); err != nil {
 		return nil, nil, err

@@ -14,8 +14,8 @@ type ValueKeeper = values.Keeper
 // any release.
 func (c *Cluster) Values() *valuetable.Replica { return c.values.Replica() }
 
-// WithValues calls f as one input. It is for the packages of this module only, and may change in any
-// release.
+// WithValues calls f as one input. It is for the packages of this module only, and may change in
+// any release.
 func (c *Cluster) WithValues(now time.Time, f func(*ValueKeeper)) error {
 	if c.env.Stopped() {
 		return ErrStopped

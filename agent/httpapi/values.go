@@ -124,7 +124,8 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) error {
 		return badRequest("the body is empty; use DELETE to remove a value")
 	}
 	if isValueObject(text) {
-		return badRequest(`the body must be the value itself, not a JSON object with the field "value"`)
+		return badRequest(
+			`the body must be the value itself, not a JSON object with the field "value"`)
 	}
 	return s.writeValues(w, r, map[string]string{r.PathValue("name"): text})
 }
@@ -162,7 +163,8 @@ func (s *Server) importValues(w http.ResponseWriter, r *http.Request) error {
 	return s.writeValues(w, r, texts)
 }
 
-func (s *Server) writeValues(w http.ResponseWriter, r *http.Request, texts map[string]string) error {
+func (s *Server) writeValues(w http.ResponseWriter, r *http.Request,
+	texts map[string]string) error {
 	switch err := valuetable.CheckChange(texts); {
 	case errors.Is(err, valuetable.ErrTooLong):
 		return fail(http.StatusRequestEntityTooLarge, "too_large", "%v", err)
@@ -193,7 +195,8 @@ func (s *Server) changeValues(w http.ResponseWriter, r *http.Request,
 	}
 	// A client that expects compare-and-set must not overwrite a value unconditionally.
 	if r.Header.Get("If-Match") != "" || r.Header.Get("If-None-Match") != "" {
-		return badRequest("conditional updates of values are not supported; omit If-Match and If-None-Match")
+		return badRequest(
+			"conditional updates of values are not supported; omit If-Match and If-None-Match")
 	}
 	result, err := change(admittedOf(r).grant.Name)
 	switch {

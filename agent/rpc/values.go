@@ -190,8 +190,8 @@ func (c *Client) SetValues(ctx context.Context, texts map[string]string) (ValueR
 	return fetchLong[ValueResult](ctx, c, "set-values", setValuesRequest{texts})
 }
 
-// UndoValues is [Client.SetValues] with the texts that the names had before their latest change. The
-// result lists them in Restored. An undo is a change too, so a second call undoes the first.
+// UndoValues is [Client.SetValues] with the texts that the names had before their latest change.
+// The result lists them in Restored. An undo is a change too, so a second call undoes the first.
 func (c *Client) UndoValues(ctx context.Context, names ...string) (ValueResult, error) {
 	return fetchLong[ValueResult](ctx, c, "undo-values", undoValuesRequest{names})
 }

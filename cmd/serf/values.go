@@ -25,14 +25,18 @@ func (p *program) valuesCommand() *cli.Command {
 			"nothing was changed, and 2 if the change may be in effect but could still be lost.\n\n" +
 			"Example: serf values -set maintenance=on",
 		Flags: clientFlags(
-			listFlag("set", "<name>=<value>", "Value to set. Can be repeated; all names change together."),
+			listFlag("set", "<name>=<value>",
+				"Value to set. Can be repeated; all names change together."),
 			listFlag("delete", "<name>", "Value to delete. Can be repeated."),
 			listFlag("undo", "<name>", "Give a name its previous value. Can be repeated."),
-			filterFlag("import", "<path>", "Set the values in a backup from -format=json or in an agent's file. "+
-				"The path - means standard input."),
+			filterFlag("import", "<path>",
+				"Set the values in a backup from -format=json or in an agent's file. "+
+					"The path - means standard input."),
 			filterFlag("get", "<name>", "Print one value, or an empty line if it is not set."),
-			boolFlag("history", "List the latest change of each name, with its time, user and previous value."),
-			boolFlag("strict", "Ask other members before reading, and fail if that is not possible."),
+			boolFlag("history",
+				"List the latest change of each name, with its time, user and previous value."),
+			boolFlag("strict",
+				"Ask other members before reading, and fail if that is not possible."),
 			formatFlag(),
 		),
 		Action: p.valuesAction,
@@ -102,7 +106,8 @@ func (p *program) showValues(c *cli.Context) error {
 	}
 	var rows [][]string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		rows = append(rows, []string{printable(name), printable(all[name].Value), printable(all[name].By)})
+		rows = append(rows,
+			[]string{printable(name), printable(all[name].Value), printable(all[name].By)})
 	}
 	return p.showValueRows(c, rows, map[string]any{"values": all})
 }
@@ -118,7 +123,9 @@ func (p *program) showValueRows(c *cli.Context, rows [][]string, object any) err
 // historyRows returns a row for each change, the latest last.
 func historyRows(changes map[string]rpc.ValueChange) [][]string {
 	names := slices.Sorted(maps.Keys(changes))
-	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(changes[a].Stamp, changes[b].Stamp) })
+	slices.SortStableFunc(names, func(a, b string) int {
+		return cmp.Compare(changes[a].Stamp, changes[b].Stamp)
+	})
 	var rows [][]string
 	for _, name := range names {
 		h := changes[name]
@@ -127,7 +134,8 @@ func historyRows(changes map[string]rpc.ValueChange) [][]string {
 			when = time.Unix(h.Time, 0).UTC().Format(time.RFC3339)
 			was = "was " + quotedValue(h.Previous)
 		}
-		rows = append(rows, []string{when, printable(name), quotedValue(h.Value), was, values.Author(h)})
+		rows = append(rows,
+			[]string{when, printable(name), quotedValue(h.Value), was, values.Author(h)})
 	}
 	return rows
 }

@@ -41,7 +41,8 @@ func (p *program) setValues(c *cli.Context) error {
 	}
 	r, err := client.SetValues(c.Context, change)
 	first := slices.Sorted(maps.Keys(change))[0]
-	return p.reportValueChange(c, r, err, "check the value with serf values -get "+first+", or retry the change")
+	return p.reportValueChange(c, r, err,
+		"check the value with serf values -get "+first+", or retry the change")
 }
 
 // valueChange returns the texts of -import, -set and -delete by name.
@@ -93,8 +94,9 @@ func (p *program) checkSetArgument(name, text string) error {
 	// a user's text could publish any file of its host, such as the encryption key.
 	if text == "-" || strings.HasPrefix(text, "@") {
 		p.hint(`to set the content of a file, use -set "NAME=$(cat FILE)"`)
-		p.hint(`to set such a text itself, pass {"values":{"NAME":{"value":"@daily"}}} to -import -`)
-		return failure("Error: the value for %.80q is %.80q, but -set does not read files or standard input", name, text)
+		p.hint(`to set the text itself, pass {"values":{"NAME":{"value":"@daily"}}} to -import -`)
+		return failure("Error: the value for %.80q is %.80q, "+
+			"but -set does not read files or standard input", name, text)
 	}
 	return nil
 }
@@ -110,22 +112,26 @@ func (p *program) undoValues(c *cli.Context) error {
 	}
 	defer client.Close()
 	r, err := client.UndoValues(c.Context, names...)
-	return p.reportValueChange(c, r, err, "check serf values -history before you retry, because a second undo undoes the first")
+	return p.reportValueChange(c, r, err,
+		"check serf values -history before you retry, because a second undo undoes the first")
 }
 
 // reportValueChange prints the outcome of a change. advice is the hint if that is not known.
-func (p *program) reportValueChange(c *cli.Context, r rpc.ValueResult, err error, advice string) error {
+func (p *program) reportValueChange(c *cli.Context, r rpc.ValueResult, err error,
+	advice string) error {
 	if _, isRejected := errors.AsType[*rpc.RemoteError](err); isRejected {
 		return failure("Error changing the value: %v", err)
 	}
 	if err != nil {
 		p.hint(advice)
-		return exit{status: exitUnconfirmed, text: fmt.Sprintf("The change may or may not be in effect: %v", err)}
+		return exit{status: exitUnconfirmed,
+			text: fmt.Sprintf("The change may or may not be in effect: %v", err)}
 	}
 	if !r.Confirmed {
-		p.hint("run serf doctor on each host; agents need snapshot_path and a working disk to save values")
+		p.hint("run serf doctor on each host; " +
+			"agents need snapshot_path and a working disk to save values")
 		if r.Restored != nil {
-			p.hint("then repeat the change with -set or -delete, because a second undo undoes the first")
+			p.hint("then use -set or -delete, because a second undo undoes the first")
 		}
 	}
 	// The status 1 for an output that cannot be written would say that nothing has changed.

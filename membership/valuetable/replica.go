@@ -42,7 +42,8 @@ func (r Replica) With(t Table) Replica {
 }
 
 // Settled returns r with the installed keys in its origin. A table from a file with other keys gets
-// them only when it has been compared with the cluster, because it could no longer yield afterwards.
+// them only when it has been compared with the cluster, because it could no longer yield
+// afterwards.
 func (r Replica) Settled() Replica {
 	mayYield := !r.IsCurrent && r.Table.Origin.isApart(r.Keys)
 	if r.Sum == 0 || mayYield {

@@ -63,7 +63,8 @@ func (s *Store) confirm(after int64) valuetable.Result {
 }
 
 // deliver sends the entries after a stamp to one member.
-func (s *Store) deliver(ctx context.Context, to *membership.Member, after int64) valuetable.Receipt {
+func (s *Store) deliver(ctx context.Context, to *membership.Member,
+	after int64) valuetable.Receipt {
 	reply, err := s.exchange(ctx, to, after)
 	switch {
 	case errors.Is(err, errUnsupported):

@@ -80,7 +80,8 @@ func (d *disk) writeKept() {
 		return
 	}
 	if err := file.Replace(d.writer.Path+ignoredSuffix, d.encode(*kept)); err != nil {
-		d.log.PrintfLimited("values kept", journal.Err, component, "Cannot set the values aside: %v", err)
+		d.log.PrintfLimited("values kept", journal.Err, component,
+			"Cannot set the values aside: %v", err)
 		return
 	}
 	d.kept.CompareAndSwap(kept, nil)
@@ -122,10 +123,12 @@ func (d *disk) load(formerName string, isClone bool) (_ valuetable.Table, found 
 	switch {
 	case err != nil:
 		d.damaged = d.setAside()
-		d.log.Printf(journal.Err, component, "Ignoring a damaged file, saved as %q: %v", d.damaged, err)
+		d.log.Printf(journal.Err, component,
+			"Ignoring a damaged file, saved as %q: %v", d.damaged, err)
 	case isClone || !isOfMember:
 		// An image that was made in staging must not bring its values to production.
-		d.log.Printf(journal.Warn, component, "Ignoring a file that belongs to member %q, saved as %q", node, d.setAside())
+		d.log.Printf(journal.Warn, component,
+			"Ignoring a file that belongs to member %q, saved as %q", node, d.setAside())
 	default:
 		return t, true
 	}
@@ -148,7 +151,8 @@ func readOwn(path string) ([]byte, error) {
 // isOwn reports whether text is in this format, even if it is cut short or its start is damaged.
 func isOwn(text string) bool {
 	switch text = strings.TrimSuffix(text, "\n"); {
-	case strings.HasPrefix(text, header), strings.HasPrefix(header, strings.TrimRight(text, "\x00")):
+	case strings.HasPrefix(text, header),
+		strings.HasPrefix(header, strings.TrimRight(text, "\x00")):
 		return true
 	case strings.HasPrefix(text, strings.TrimSuffix(header, "1,")):
 		return false // a later format
@@ -220,7 +224,8 @@ func (d *disk) noteResult(err error) {
 	d.err = err
 	d.mu.Unlock()
 	if err != nil {
-		d.log.PrintfLimited("values file", journal.Err, component, "Cannot save the values: %v", err)
+		d.log.PrintfLimited("values file", journal.Err, component,
+			"Cannot save the values: %v", err)
 	}
 }
 

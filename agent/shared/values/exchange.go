@@ -48,7 +48,8 @@ func (s *Store) reply(ctx context.Context, request runlink.Request) []byte {
 }
 
 // send sends q to a member, and returns the reply.
-func (s *Store) send(ctx context.Context, to *membership.Member, q *valuetable.Message) (valuetable.Message, error) {
+func (s *Store) send(ctx context.Context, to *membership.Member,
+	q *valuetable.Message) (valuetable.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	request := valuetable.Encode(q)
@@ -68,14 +69,17 @@ func (s *Store) send(ctx context.Context, to *membership.Member, q *valuetable.M
 
 // exchange leaves both members with the merged table, and returns the last reply. For after, see
 // valuetable.Replica.Request.
-func (s *Store) exchange(ctx context.Context, to *membership.Member, after int64) (valuetable.Message, error) {
+func (s *Store) exchange(ctx context.Context, to *membership.Member,
+	after int64) (valuetable.Message, error) {
 	q := new(s.Replica().Request(to.Name, after))
 	for {
 		reply, err := s.send(ctx, to, q)
 		if err != nil {
 			return reply, err
 		}
-		err = s.cfg.InLoop(func(now time.Time, k *membership.ValueKeeper) { q = k.OnReply(now, q, &reply) })
+		err = s.cfg.InLoop(func(now time.Time, k *membership.ValueKeeper) {
+			q = k.OnReply(now, q, &reply)
+		})
 		if err != nil || q == nil {
 			return reply, err
 		}
@@ -84,7 +88,8 @@ func (s *Store) exchange(ctx context.Context, to *membership.Member, after int64
 
 // ask calls f concurrently for n members, and for another one after each call that returns true. It
 // returns the members that remain.
-func ask(ctx context.Context, members []*membership.Member, n int, f func(i int) (more bool)) []*membership.Member {
+func ask(ctx context.Context, members []*membership.Member, n int,
+	f func(i int) (more bool)) []*membership.Member {
 	var taken atomic.Int64
 	var wg sync.WaitGroup
 	for range min(n, len(members)) {

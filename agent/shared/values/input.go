@@ -48,7 +48,7 @@ func DecodeBackup(content []byte) (map[string]string, error) {
 	for _, name := range slices.Sorted(maps.Keys(backup.Values)) {
 		texts[name] = backup.Values[name].Value
 		if texts[name] == "" {
-			return nil, fmt.Errorf("%.80q does not have a value, and an import deletes nothing", name)
+			return nil, fmt.Errorf("%.80q has no value, and an import deletes nothing", name)
 		}
 	}
 	return texts, nil

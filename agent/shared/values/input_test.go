@@ -59,7 +59,7 @@ func TestDoubtfulInputIsRejectedWithItsCause(t *testing.T) {
 		{DecodeBackup, `{"x":"on"}`, "want the output of serf values -format=json"},
 		{DecodeBackup, `{"values":{"x":"on"}}`, "unexpected string"},
 		{DecodeBackup, `{"values":{"port":{"value":5432}}}`, "unexpected number"},
-		{DecodeBackup, `{"values":{"x":{"by":"web1"}}}`, `"x" does not have a value`},
+		{DecodeBackup, `{"values":{"x":{"by":"web1"}}}`, `"x" has no value`},
 		{DecodeBackup, `{"values":{"x":{"value":"a"},"x":{"value":"b"}}}`, `duplicate object member name at "/values/x"`},
 		{DecodeBackup, `{"values":{"x":{"value":"a"}`, "is missing"},
 		{DecodeBackup, "{\"values\":{\"x\":{\"value\":\"K\xf6ln\"}}}", "not valid in UTF-8"},

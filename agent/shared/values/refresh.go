@@ -20,8 +20,8 @@ const (
 	stragglerWait = 500 * time.Millisecond
 	// startWait is how long an agent looks for a current table before it uses that in its file.
 	startWait = 10 * time.Second
-	// aloneWait is how long an agent without peers waits to be found. It may be the only seed, whose
-	// cluster pings it within about a second.
+	// aloneWait is how long an agent without peers waits to be found. It may be the only seed,
+	// whose cluster pings it within about a second.
 	aloneWait = 3 * time.Second
 	// The delay between attempts to find a current table doubles from backoffMin to backoffMax.
 	backoffMin = 200 * time.Millisecond
@@ -143,6 +143,8 @@ func (s *Store) awaitOtherView(view *membership.View, timeout time.Duration) {
 // isFetching reports whether the state machine is fetching the first table.
 func (s *Store) isFetching() bool {
 	isFetching := false
-	err := s.cfg.InLoop(func(_ time.Time, k *membership.ValueKeeper) { isFetching = k.IsFetching() })
+	err := s.cfg.InLoop(func(_ time.Time, k *membership.ValueKeeper) {
+		isFetching = k.IsFetching()
+	})
 	return err == nil && isFetching
 }

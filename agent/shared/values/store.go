@@ -24,11 +24,13 @@ import (
 
 const (
 	component = "values"
-	// joinedWait is how long a read waits for the table of a cluster that the agent has just joined.
+	// joinedWait is how long a read waits for the table of a cluster that the agent has just
+	// joined.
 	joinedWait = time.Second
 )
 
-var errNotReceived = errors.New("this agent has not received the cluster's values yet; run serf doctor")
+var errNotReceived = errors.New(
+	"this agent has not received the cluster's values yet; run serf doctor")
 
 // Config is what a Store needs of its agent.
 type Config struct {
@@ -192,7 +194,8 @@ func (s *Store) read(ctx context.Context) (*state, error) {
 
 // Changes returns the latest change of each name, including recent deletions. It waits like Read,
 // and as q asks.
-func (s *Store) Changes(ctx context.Context, q valuetable.Query) (map[string]valuetable.Change, error) {
+func (s *Store) Changes(ctx context.Context,
+	q valuetable.Query) (map[string]valuetable.Change, error) {
 	if len(q.Known) > 0 {
 		// The caller would wait forever for a name that no value can have.
 		if err := valuetable.CheckChange(q.Known); err != nil {
@@ -224,11 +227,14 @@ func (s *Store) Changes(ctx context.Context, q valuetable.Query) (map[string]val
 
 // Write sets values on all members as one change. An empty text deletes a name. After an error,
 // nothing has changed.
-func (s *Store) Write(ctx context.Context, texts map[string]string, user string) (valuetable.Result, error) {
+func (s *Store) Write(ctx context.Context, texts map[string]string,
+	user string) (valuetable.Result, error) {
 	if err := valuetable.CheckChange(texts); err != nil {
 		return valuetable.Result{}, err
 	}
-	return s.write(ctx, user, func(valuetable.Table) (map[string]string, error) { return texts, nil })
+	return s.write(ctx, user, func(valuetable.Table) (map[string]string, error) {
+		return texts, nil
+	})
 }
 
 // Undo is a Write of the texts that the names had before their latest change.

@@ -17,7 +17,10 @@ func addValueStats(groups map[string]map[string]string, s values.Status) {
 	if !s.InUse && s.SaveErr == nil {
 		return
 	}
-	group := map[string]string{"count": strconv.Itoa(s.Values), "ready": strconv.FormatBool(s.IsUsable)}
+	group := map[string]string{
+		"count": strconv.Itoa(s.Values),
+		"ready": strconv.FormatBool(s.IsUsable),
+	}
 	if s.Stale != "" {
 		group["stale"] = s.Stale
 	}
@@ -29,7 +32,8 @@ func addValueStats(groups map[string]map[string]string, s values.Status) {
 
 func valueChecks(s values.Status) (checks []doctor.Check) {
 	add := func(result doctor.Result, remedy, format string, args ...any) {
-		checks = append(checks, doctor.Check{ID: "values", Result: result, Text: fmt.Sprintf(format, args...), Remedy: remedy})
+		checks = append(checks, doctor.Check{ID: "values", Result: result,
+			Text: fmt.Sprintf(format, args...), Remedy: remedy})
 	}
 	if s.SaveErr != nil {
 		add(doctor.Warn, "see the manual: values.md#is-the-change-safe",
@@ -44,15 +48,18 @@ func valueChecks(s values.Status) (checks []doctor.Check) {
 			"the values on this agent may be outdated, because %s", s.Stale)
 	}
 	if s.Moved != "" {
-		// The remedy must not be a command: -import would bring the values of staging to production.
+		// The remedy must not be a command: -import would bring the values of staging to
+		// production.
 		add(doctor.Warn, "see the manual: values.md#after-a-restart",
 			"the values of this host came from a cluster with another key, and were set aside as %s", journal.QuoteUnprintable(s.Moved))
 	}
 	if s.InUse && !s.IsUsable {
-		add(doctor.Warn, "fix the problems in the other findings", "this agent has not received the cluster's values")
+		add(doctor.Warn, "fix the problems in the other findings",
+			"this agent has not received the cluster's values")
 	}
 	if s.Values > 0 && s.Path == "" {
-		add(doctor.Warn, "see the manual: values.md#is-the-change-safe", "this agent does not save values, because it has no snapshot")
+		add(doctor.Warn, "see the manual: values.md#is-the-change-safe",
+			"this agent does not save values, because it has no snapshot")
 	}
 	if len(checks) == 0 && s.InUse {
 		add(doctor.OK, "", "values on this agent: %d", s.Values)
@@ -69,10 +76,14 @@ func collectValueMetrics(e *httpapi.Exposition, s values.Status) {
 		}
 		e.Gauge(name, help).Sample(value)
 	}
-	flag("serf_values_file_failing", "Whether this agent is failing to save its values.", s.SaveErr != nil)
+	flag("serf_values_file_failing", "Whether this agent is failing to save its values.",
+		s.SaveErr != nil)
 	flag("serf_values_stale", "Whether this agent cannot get the current values of its cluster.",
 		s.Stale != "" || (s.InUse && !s.IsUsable))
-	e.Counter("serf_values_changes_total", "Values that have changed on this agent.").Count(s.Changes)
-	e.Counter("serf_values_unconfirmed_total", "Changes through this agent that were not confirmed.").Count(s.Unconfirmed)
-	e.Counter("serf_values_fetches_failed_total", "Failed attempts to fetch the values of another member.").Count(s.FetchesFailed)
+	e.Counter("serf_values_changes_total",
+		"Values that have changed on this agent.").Count(s.Changes)
+	e.Counter("serf_values_unconfirmed_total",
+		"Changes through this agent that were not confirmed.").Count(s.Unconfirmed)
+	e.Counter("serf_values_fetches_failed_total",
+		"Failed attempts to fetch the values of another member.").Count(s.FetchesFailed)
 }

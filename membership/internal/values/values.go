@@ -97,8 +97,8 @@ func (k *Keeper) Set(now time.Time, r valuetable.Replica) {
 	}
 }
 
-// setPushed is Set for a table that a writer may be sending to each member. An immediate offer would
-// make the members that it has not reached yet fetch the change in addition.
+// setPushed is Set for a table that a writer may be sending to each member. An immediate offer
+// would make the members that it has not reached yet fetch the change in addition.
 func (k *Keeper) setPushed(now time.Time, r valuetable.Replica) {
 	if isNew := k.replace(r); isNew {
 		k.offerAt = min(k.offerAt, k.env.At(now)+int64(k.cfg.ProbeInterval))

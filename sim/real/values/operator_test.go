@@ -3,9 +3,12 @@
 package values
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -75,4 +78,43 @@ func TestOtherUsersReadButDoNotChangeValues(t *testing.T) {
 		}
 	}
 	testutil.Want(t, "the value", asWWWData("-get=x").Stdout, "on\n")
+}
+
+func TestHostWithBlockedTCPReportsThatItIsStale(t *testing.T) {
+	t.Parallel()
+	testutil.NeedPrograms(t, "curl")
+	c := process.NewNetwork(t).NewCluster()
+	for range 3 {
+		c.Add(process.Ours, "-snapshot="+t.TempDir()+"/snapshot", "-http-addr=127.0.0.1:7380")
+	}
+	c.Join(c.Agents...)
+	c.AwaitAgreement()
+	writer, blocked := c.Agents[0], c.Agents[2]
+	awaitMetric := func(a *process.Agent, want string) {
+		t.Helper()
+		process.Eventually(t, want+" on "+a.Node, func() error {
+			args := slices.Concat(a.Host.Wrapper(), []string{"curl", "-sS", "http://127.0.0.1:7380/metrics"})
+			out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput()
+			if !strings.Contains(string(out), "\n"+want+"\n") {
+				return fmt.Errorf("the metrics lack it; curl: %v", err)
+			}
+			return nil
+		})
+	}
+	writer.MustRun(t, "values", "-set", "x=old")
+	blocked.Host.Filter("in tcp dport 7946 reject with tcp reset", "out tcp dport 7946 reject with tcp reset")
+	writer.MustRun(t, "values", "-set", "x=new")
+	awaitMetric(blocked, "serf_values_stale 1")
+	awaitMetric(writer, "serf_values_stale 0")
+	for command, want := range map[string]string{"info": "stale = it cannot fetch", "doctor": "may be outdated"} {
+		if r := blocked.Run(t, command); !strings.Contains(r.Stdout, want) {
+			t.Errorf("%s: got %+v, want %q", command, r, want)
+		}
+	}
+	if r := blocked.Run(t, "values", "-strict", "-get", "x"); r.Status != 1 || r.Stdout != "" {
+		t.Errorf("a strict read: got %+v", r)
+	}
+	blocked.Host.Heal()
+	awaitMetric(blocked, "serf_values_stale 0")
+	testutil.Want(t, "the value", blocked.MustRun(t, "values", "-get", "x"), "new\n")
 }
