@@ -54,7 +54,7 @@ func (s *Store) confirm(after int64) valuetable.Result {
 		byName[m.Name] = receipts[i]
 	}
 	view, _ := s.cfg.View()
-	for _, m := range view.Members {
+	for _, m := range view.Known() {
 		if !isAlive(m) { // this includes a member that has left, as a host does before a reboot
 			byName[m.Name] = cmp.Or(byName[m.Name], valuetable.Failed)
 		}

@@ -248,6 +248,7 @@ func TestNewHostGetsBothValuesAndDepartedMembers(t *testing.T) {
 		s.Pass(15 * time.Second)
 		isDeparted := func(m *agent.Member) bool { return m.Name == "n2" && m.Status == agent.StatusFailed }
 		testutil.Want(s.t, "knows the failed member", slices.ContainsFunc(h.agent.View().Known(), isDeparted), true)
+		s.wantResult(s.set(3, "off"), 3, 3, true, "n2")
 	}, withoutHandlers)
 }
 
