@@ -52,6 +52,10 @@ func (s *State) setAlive(name, addr []byte) string {
 		return reason
 	}
 	s.left = false
+	// Only a return clears these. A full state repeats each departure, and a power cut may end the
+	// file before the line with its time.
+	m.since = 0
+	m.isPrivate = false
 	if m.failure != 0 {
 		m.failure = 0
 		s.failed--
@@ -138,8 +142,6 @@ func (s *State) put(name, addr []byte) (m *member, reason string) {
 		}
 		m.epoch = s.epoch
 		m.left = false
-		m.since = 0
-		m.isPrivate = false
 		return m, ""
 	}
 	if len(name) > nameBytesMax {

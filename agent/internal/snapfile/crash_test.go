@@ -2,6 +2,7 @@ package snapfile
 
 import (
 	"bufio"
+	"bytes"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -73,13 +74,28 @@ func (h history) records(i uint64) []snapshot.Record {
 	if rng.IntN(8) == 0 {
 		r.Name += "\nodd"
 	}
-	switch rng.IntN(4) {
+	about := &snapshot.About{Tags: map[string]string{"step": fmt.Sprint(i, "\n")}}
+	switch rng.IntN(6) {
 	case 0:
 		r.Kind = snapshot.RecordFailed
+		about.Since = int64(i)
+		about.IsPrivate = rng.IntN(2) == 0
 	case 1:
+		r.Kind = snapshot.RecordLeft
+		about.Since = int64(i)
+	case 2:
 		r.Kind = snapshot.RecordGone
 	}
-	return []snapshot.Record{r, eventRecord(i)}
+	records := []snapshot.Record{r, {Kind: snapshot.RecordAbout, Name: r.Name, About: about}}
+	switch rng.IntN(8) {
+	case 0:
+		records = append(records, snapshot.Record{Kind: snapshot.RecordWatch, Hash: i})
+	case 1:
+		records = append(records, snapshot.Record{Kind: snapshot.RecordKnownAt, LTime: i + 1})
+	case 2:
+		records = append(records, snapshot.Record{Kind: snapshot.RecordDrains, About: about})
+	}
+	return append(records, eventRecord(i))
 }
 
 // walk applies a history to a state in memory.
@@ -109,13 +125,22 @@ func (w *walk) check(t *testing.T, got snapshot.Recovered, acknowledged uint64) 
 		t.Fatalf("step %d was acknowledged, but only %d recovered", acknowledged, got.EventClock)
 	}
 	want := w.to(got.EventClock)
-	if reflect.DeepEqual(got, want) {
-		return
+	image := w.state.Image()
+	file := image.AppendCompacted(nil)
+	var lines []byte
+	for _, r := range w.records(w.at + 1) {
+		lines = w.state.AppendRecord(lines, r)
 	}
-	w.state.AppendRecord(nil, w.records(w.at + 1)[0])
-	if next := w.state.Recovered(); !reflect.DeepEqual(got, next) {
-		t.Fatalf("step %d: got %v, want %v or %v", got.EventClock, got, want, next)
+	// A step has several lines, and the file can end after each of them.
+	for line := range bytes.Lines(lines) {
+		if reflect.DeepEqual(got, want) {
+			return
+		}
+		file = append(file, line...)
+		next, _ := snapshot.Replay(bytes.NewReader(file), false)
+		want = next.Recovered()
 	}
+	t.Fatalf("step %d: got %v, want a state before %v", got.EventClock, got, want)
 }
 
 func TestKilledSnapshotWriterLosesNoWrittenRecord(t *testing.T) {
@@ -308,7 +333,7 @@ func checkUnchanged(t *testing.T, seed uint64, got snapshot.Recovered, acknowled
 	}
 }
 
-// statusByName returns "alive" or "failed" with the address for each member.
+// statusByName describes each member: its status, its address and what else the file has about it.
 func statusByName(r snapshot.Recovered) map[string]string {
 	out := make(map[string]string)
 	for _, m := range r.Alive {
@@ -316,6 +341,12 @@ func statusByName(r snapshot.Recovered) map[string]string {
 	}
 	for _, m := range r.Failed {
 		out[m.Name] = "failed " + m.Addr.String()
+	}
+	for _, m := range r.Gone {
+		out[m.Name] = "left " + m.Addr.String()
+	}
+	for name, about := range r.About {
+		out[name] += fmt.Sprint(" ", about)
 	}
 	return out
 }
