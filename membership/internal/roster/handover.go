@@ -182,9 +182,10 @@ func (t *Table) takeList(now int64, own watch, peer handover) {
 		if t.memory.byName[x.member.Name] != x {
 			continue // the peer has it, too
 		}
-		hadListed := peer.watch.continues(own.origin) && !x.isPrivate
-		if (hadListed || peer.watch.covers(x.seen)) && !t.hasExpired(now, x) {
-			// The peer's watch has known the member, so an operator has removed it.
+		wasListed := !x.isPrivate || x.hasExpiredWhileDown
+		wasKept := wasListed && peer.watch.continues(own.origin)
+		if wasKept || (peer.watch.covers(x.seen) && !t.hasExpired(now, x)) {
+			// The peer's watch has known the member, so it was pruned or has expired.
 			t.forget(x.member.Name)
 			t.removals.add(x.member.Name)
 			continue

@@ -144,31 +144,37 @@ func TestDamagedHandoverAddsNoWrongMember(t *testing.T) {
 	}
 }
 
-// BenchmarkHandover joins a peer with 5,000 departed members, half of which have failed.
-func BenchmarkHandover(b *testing.B) {
-	peer := agentAt(0, 0)
-	for i := range 5000 {
-		tags := map[string]string{"role": "web", "zone": fmt.Sprint("eu-west-1", i%3), "port_http": "8080", "version_http": "v1.24.3", "size": "large", "id": fmt.Sprintf("i-%017x", i)}
-		info := &swim.Info{Name: fmt.Sprintf("ip-10-0-%03d-%03d", i>>8, i&255), Addr: parttest.Addr(i + 9), Meta: wire.AppendTags(nil, 5, tags), Versions: swim.Versions{1, 5, 2, 2, 5, 5}}
-		_ = peer.Table.OnJoin(0, info)
-		_, _ = peer.Table.OnJoinIntent(0, uint64(i+1), info.Name)
-		peer.Table.OnDeparture(0, info.Name, i%2 == 0, nil)
-	}
+func TestMalformedListChangesNothing(t *testing.T) {
+	peer, p := agentAt(0, -time.Hour, 6), agentAt(0, -8*time.Hour, 5)
+	reply := userState(peer, userState(p, nil))
+	merge(t, p, append(reply, 0xc1))
+	testutil.Want(t, "counted", p.Env.Stats.StateMalformed, 1)
+	testutil.Want(t, "has a watch", !p.Table.WatchedSince().IsZero(), false)
+	merge(t, p, reply)
+	testutil.Want(t, "after a whole list", remembered(p), "m6 failed")
+}
+
+func TestListIsAskedForOnce(t *testing.T) {
+	peer, p := agentAt(0, -time.Hour, 6), agentAt(0, 0)
 	peer.BeginWatch()
-	request := userState(agentAt(0, 0), nil)
-	reply, plain := userState(peer, request), userState(peer, nil)
-	b.Run("send", func(b *testing.B) {
-		for b.Loop() {
-			userState(peer, request)
-		}
-		b.ReportMetric(float64(len(reply)-len(plain)), "B/list")
-		b.ReportMetric(float64(len(plain)), "B/rest")
-	})
-	for name, user := range map[string][]byte{"take": reply, "merge-without-list": plain} {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				merge(b, agentAt(0, 0), user)
-			}
-		})
+	for _, want := range []bool{true, false} {
+		testutil.Want(t, "asks", merge(t, p, userState(peer, nil)), want)
+		testutil.Want(t, "waits", p.Table.AwaitsList(), true)
 	}
+	pushPull(t, p, peer)
+	testutil.Want(t, "waits after the list", p.Table.AwaitsList(), false)
+}
+
+func TestFirstPeerWithoutAWatchDecidesByNames(t *testing.T) {
+	p := agentAt(0, -time.Hour, 5, 6)
+	named := func(name string) *roster.PushPull {
+		return &roster.PushPull{StatusLTimes: []roster.StatusLTime{{Name: name}}}
+	}
+	p.Table.MergeHandover(0, named("m5"))
+	absent := p.Table.Absent()
+	testutil.Want(t, "remembered", remembered(p), "m5 failed")
+	testutil.Want(t, "private", absent.Private[0].Name, "m6")
+	testutil.Want(t, "tags are unknown", absent.Absences["m5"].TagsUnknown, true)
+	p.Table.MergeHandover(0, named("m6"))
+	testutil.Want(t, "after another peer", remembered(p), "m5 failed, m6 failed")
 }

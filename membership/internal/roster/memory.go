@@ -61,6 +61,8 @@ type remembered struct {
 	// isPrivate reports that the cluster does not list it, but may only have forgotten it. It is
 	// still contacted, and blocks a change of the keys.
 	isPrivate bool
+	// isUndated reports that the snapshot had no time of its departure, like those of older programs.
+	isUndated bool
 	// isOwn reports that the local snapshot had it at the start.
 	isOwn bool
 	// isRecorded reports that the snapshot has since, or is about to get it.
@@ -112,13 +114,15 @@ func (t *Table) recallMember(
 		x.member.Tags = about.Tags
 	}
 	// If the clock was set back, at least the time until the last write has passed.
-	nowUnix := max(t.env.Time(0).Unix(), r.KnownAt.Unix())
+	startUnix := t.env.Time(0).Unix()
+	nowUnix := max(startUnix, r.KnownAt.Unix())
 	if about.Since > 0 && about.Since <= nowUnix {
 		ageSeconds := min(nowUnix-about.Since, ageMax/int64(time.Second))
 		x.since = -ageSeconds * int64(time.Second)
 		x.seen = x.since
-		x.isRecorded = true
+		x.isRecorded = about.Since <= startUnix // otherwise it is written again by the present clock
 	}
+	x.isUndated = about.Since == 0
 	x.isOwn = true
 	x.isRecordedPrivate = about.IsPrivate
 	switch {
@@ -219,7 +223,7 @@ func (t *Table) Displace(name string) {
 		return
 	}
 	x := t.memory.byName[name]
-	if x.isPresumed || x.isPrivate || x.seen == longAgo {
+	if x.isPresumed || x.isPrivate || x.isUndated {
 		t.forget(name)
 	}
 }

@@ -51,11 +51,13 @@ func TestIntentsChangeRememberedMembersWithoutEvents(t *testing.T) {
 	testutil.Want(t, "after a return", remembered(p), "m7 failed")
 }
 
-func TestSuccessorReplacesOnlyAMemberThatNobodyHasSeenFail(t *testing.T) {
-	p := restarted(2, time.Hour)
-	p.Join(8, 5)
-	p.Join(9, 6)
-	testutil.Want(t, "remembered", remembered(p), "m6 failed, m7 left")
+func TestSuccessorDoesNotReplaceAMemberSeenToFail(t *testing.T) {
+	for _, failedAgo := range []time.Duration{time.Hour, -time.Hour} { // the clock was set back
+		p := restarted(2, failedAgo)
+		p.Join(8, 5)
+		p.Join(9, 6)
+		testutil.Want(t, fmt.Sprint("failed ", failedAgo, " ago"), remembered(p), "m6 failed, m7 left")
+	}
 }
 
 func TestExpiredMemberIsContactedInTheFirstHourAndWhileAlone(t *testing.T) {
