@@ -83,7 +83,8 @@ func (c Config) advertisedAddr(bound netip.AddrPort) (netip.AddrPort, error) {
 		// A program advertises what it binds. Members that send to 0.0.0.0 reach their own host.
 		chosen = anyHostAddr(bound)
 	default:
-		if chosen, err = transport.AdvertiseAddr(bound); err == nil && bound.Addr().IsUnspecified() {
+		chosen, err = transport.AdvertiseAddr(bound)
+		if err == nil && bound.Addr().IsUnspecified() {
 			chosen = netip.AddrPortFrom(c.keepPublic(chosen.Addr()), chosen.Port())
 		}
 	}
@@ -101,10 +102,12 @@ func (c Config) keepPublic(best netip.Addr) netip.Addr {
 		return best
 	}
 	own, others := snapfile.PreviousAddrs(c.SnapshotPath, c.RejoinAfterLeave)
-	if len(others) == 0 || !own.IsGlobalUnicast() || own.Is4() != best.Is4() || slices.ContainsFunc(append(others, own), transport.IsPrivate) {
+	wasPublic := own.IsGlobalUnicast() && !transport.IsPrivate(own)
+	hadPublicPeers := len(others) > 0 && !slices.ContainsFunc(others, transport.IsPrivate)
+	if !wasPublic || !hadPublicPeers || own.Is4() != best.Is4() {
 		return best
 	}
-	list, _ := hostaddr.Read()
+	list, _ := hostaddr.Read() // after an error, it does not have the address
 	if _, err := list.InNetwork(netip.PrefixFrom(own, own.BitLen())); err != nil {
 		return best
 	}

@@ -256,7 +256,8 @@ func (r *Rater) NoteGone(name string) {
 		if len(v.Missing) == 0 && v.Quality == Joining {
 			// This agent has known its cluster, and all other members are gone. Without a restart,
 			// its seeds would not have mattered either.
-			r.seeds, r.expected = nil, false
+			r.seeds = nil
+			r.expected = false
 		}
 		r.store(v)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -180,5 +181,27 @@ func TestStartWaitsForTheAddressOfTheHost(t *testing.T) {
 			h.IP("addr add fd91::7/64 dev eth0")
 			mustSucceed(t, a.AwaitReady(t.Context()))
 		})
+	}
+}
+
+// TestPublicAddressStaysAfterAVPNIsInstalled restarts a member whose host has got a private address.
+func TestPublicAddressStaysAfterAVPNIsInstalled(t *testing.T) {
+	t.Parallel()
+	l := process.NewNetwork(t)
+	var all []*agent
+	for i := range 2 {
+		h := l.NewHost()
+		h.IP("addr del "+h.Addr+"/16 dev eth0", fmt.Sprintf("addr add 203.0.113.%d/24 dev eth0", i+1))
+		all = append(all, startOn(t, ours, h, fmt.Sprintf("n%d", i+1), 7946, "-retry-join=203.0.113.1",
+			"-encrypt=MDEyMzQ1Njc4OWFiY2RlZg==", "-snapshot="+t.TempDir()+"/snapshot", "-rejoin"))
+	}
+	awaitMembers(t, all, map[string]string{"n1": "alive", "n2": "alive"})
+	a := all[1]
+	_, err := a.Stop(os.Interrupt, process.Timeout)
+	mustSucceed(t, err)
+	a.Host.IP("addr add 10.8.0.2/24 dev eth0")
+	a.MustStart(t)
+	if got := a.MustRun(t, "members", "-name=n2", "-columns=ip"); got != "203.0.113.2\n" {
+		t.Errorf("the agent announces %q, want its public address", got)
 	}
 }
