@@ -44,7 +44,7 @@ func (p *program) forceLeave(c *cli.Context) error {
 		return failure("Error force leaving: %v", err)
 	}
 	var stats map[string]map[string]string
-	if !known {
+	if !known || before.Private { // all members are private before the first join
 		stats, _ = client.Stats(c.Context) // the command works without them
 	}
 	if err := client.ForceLeave(c.Context, node, prune); err != nil {
@@ -57,7 +57,7 @@ func (p *program) forceLeave(c *cli.Context) error {
 	if prune && before.Status == "alive" {
 		// Scripts that shrink a cluster prune a member first and stop it afterwards.
 		p.warn(fmt.Sprintf("%q was alive and will remain a member if its agent is still running; "+
-			"run serf leave on its host, or stop the agent, then run this command again", node))
+			"stop the agent within two minutes, or run this command again once it has stopped", node))
 	} else if known {
 		p.hint(forceLeaveHint(node, before, prune))
 	} else if !wasMissing(c, client, stats) {
@@ -78,8 +78,8 @@ func isJoining(stats map[string]map[string]string) bool {
 	return state == agent.ViewJoining.String() || state == agent.ViewRejected.String()
 }
 
-// wasMissing reports whether the node was a missing member. Such a member is not in the list,
-// but a force-leave removes it. before has the stats from before the force-leave.
+// wasMissing reports whether the force-leave has removed a missing member. An isolated agent misses
+// a member even after it has reaped it. before has the stats from before the force-leave.
 func wasMissing(c *cli.Context, client *rpc.Client, before map[string]map[string]string) bool {
 	// The stats name only the first missing members.
 	missing := before["view"]["missing_members"]
@@ -118,7 +118,7 @@ func membersNamed(c *cli.Context, client *rpc.Client, names ...string) (map[stri
 		expressions[i] = expressionFor(name)
 	}
 	// The agent puts ^ and $ only around the whole expression.
-	list, err := client.Known(c.Context, rpc.Selection{Name: strings.Join(expressions, "$|^")})
+	list, err := client.Known(c.Context, rpc.Selection{Name: strings.Join(expressions, "$|^"), Private: true})
 	members := make(map[string]rpc.Member, len(list))
 	for _, m := range list {
 		members[m.Name] = m

@@ -130,3 +130,13 @@ func TestFailedPruneOfAMemberNamesForceLeave(t *testing.T) {
 		}
 	}
 }
+
+func TestPruneFindsRememberedAndPrivateMembers(t *testing.T) {
+	t.Parallel()
+	addr, lister := withAbsent(t), writeLister(t, "echo n1")
+	out, _, _ := runOn(addr, true, "prune", lister)
+	testutil.Want(t, "pruned", out, "db, old\nweb2\n")
+	out, errs, _ := runOn(addr, true, "prune", "-tag=role=web", lister)
+	testutil.Want(t, "pruned by tags", out, "web2\n")
+	testutil.Want(t, "names the member without tags", strings.Contains(errs, "does not select them: db, old;"), true)
+}

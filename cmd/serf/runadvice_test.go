@@ -36,7 +36,7 @@ func TestRunExplainsHandlersOnlyIfNoMemberHasOne(t *testing.T) {
 	} {
 		p, flags := new(program), flag.NewFlagSet("run", flag.ContinueOnError)
 		flags.Var(new(textList), "tag", "")
-		p.hintAfterRun(cli.NewContext(cli.NewApp(), flags, nil), "up", tt.results, nil)
+		p.hintAfterRun(cli.NewContext(cli.NewApp(), flags, nil), "up", nil, tt.results, nil)
 		for _, kind := range []string{"run:NAME=SCRIPT", "query:NAME=SCRIPT"} {
 			got := strings.Contains(strings.Join(p.hints, "\n"), kind)
 			testutil.Want(t, name+": a hint has "+kind, got, tt.want)

@@ -179,7 +179,7 @@ func withLookUp(messages []vectorMessage) []vectorMessage {
 	list := slices.Clone(messages[:handshake])
 	list = append(list,
 		c2s("\x82\xa7Command\xb0members-filtered\xa3Seq\x02"),
-		c2s("\x84\xa4Name\xa5ghost\xaaRemembered\xc3\xa6Status\xa0\xa4Tags\x80"),
+		c2s("\x85\xa4Name\xa5ghost\xa7Private\xc3\xaaRemembered\xc3\xa6Status\xa0\xa4Tags\x80"),
 		s2c("\x82\xa5Error\xa0\xa3Seq\x02"),
 		s2c("\x81\xa7Members\x91\x82\xa4Name\xa5ghost\xa6Status\xa6failed"))
 	for _, m := range messages[handshake:] {

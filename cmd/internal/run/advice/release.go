@@ -20,6 +20,18 @@ type Call struct {
 	Identity string
 	// Program replaces "serf" in commands for this computer, unless it is empty.
 	Program string
+	// AbsentSince has, by name, since when each remembered member has been absent.
+	AbsentSince map[string]string
+}
+
+// absences explains the remembered ones among the named members, which "serf members" does not show.
+func (c Call) absences(names []string) (all []Line) {
+	for _, name := range names[:min(len(names), namesMax)] {
+		if since := c.AbsentSince[name]; since != "" {
+			all = append(all, linef("%s has been absent since %s; the member list shows it only with -remembered", name, since))
+		}
+	}
+	return all
 }
 
 // command returns the start of a command line for the same agent.

@@ -92,9 +92,9 @@ func (r Release) prune() []Line {
 	names := members(r.Results, func(r runcmd.Result) bool {
 		return r.Outcome == wire.Unreachable && (hasFailed(r) || hasLeft(r))
 	})
-	return forEach(names, func(name string) Line {
+	return append(r.absences(names), forEach(names, func(name string) Line {
 		return linef("if %s is gone for good, run %s", name, r.pruneCommand(PruneServer, name))
-	})
+	})...)
 }
 
 func (c Call) pruneCommand(purpose Purpose, member string) Command {
@@ -137,9 +137,9 @@ func (r Release) silentBalancers() []Line {
 		return nil
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(append(names, r.AbsentBalancers...))))
-	return forEach(names, func(name string) Line {
+	return append(r.absences(names), forEach(names, func(name string) Line {
 		return linef(step+"; if that host is gone for good, run %s", name, r.pruneCommand(PruneBalancer, name))
-	})
+	})...)
 }
 
 // balancers is about the load balancers that reply.

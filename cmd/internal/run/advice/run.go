@@ -71,16 +71,21 @@ func (r Run) obstacles() []Line {
 
 func (r Run) failedMembers() []Line {
 	failed := members(r.Results, func(r runcmd.Result) bool { return r.Outcome == wire.Unreachable && hasFailed(r) })
-	if len(failed) == 0 || r.HasNodes {
-		return nil
+	if r.HasNodes {
+		// The user has named the members, but cannot see the remembered ones in the member list.
+		failed = slices.DeleteFunc(failed, func(name string) bool { return r.AbsentSince[name] == "" })
 	}
 	var expect string
 	if r.HasExpect {
 		expect = "; either way, lower -expect"
 	}
-	return forEach(failed, func(name string) Line {
-		return linef("add -status=alive, or remove %s with %s%s", name, r.command(RemoveMember, "force-leave").argument(name), expect)
-	})
+	return append(r.absences(failed), forEach(failed, func(name string) Line {
+		remove := r.command(RemoveMember, "force-leave").argument(name)
+		if r.HasNodes {
+			return linef("if %s is gone for good, run %s", name, remove)
+		}
+		return linef("add -status=alive, or remove %s with %s%s", name, remove, expect)
+	})...)
 }
 
 // rollbackOrRepeat returns the hints to go back and to go on. No member is in both.

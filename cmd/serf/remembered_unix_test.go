@@ -9,7 +9,7 @@ import (
 )
 
 // All agents have restarted since web9 fell silent, so only a snapshot has its name.
-func TestRollbackNamesLostMembersWithoutATerminal(t *testing.T) {
+func TestRollbackNamesMembersWithUnknownTags(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, advice.RollBack)
 	s.serve(2, "v1", "v2")
