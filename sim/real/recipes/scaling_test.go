@@ -22,9 +22,6 @@ type scalingSite struct {
 // otherHosts are the hosts that exist throughout, besides web servers.
 const otherHosts = "ci lb1 lb2 lb3 worker1 "
 
-// pruneCache is the folder in which the job keeps its last key listing.
-const pruneCache = "/root/.cache/serf"
-
 func testAutoscaling(s *site) {
 	w := scalingSite{wholeSite: s.startWholeSite(), job: s.cronJob(s.heading) + " 2>&1"}
 	for _, lb := range w.balancers {
@@ -150,7 +147,7 @@ func (w scalingSite) checkExistingHostsStay() {
 
 // checkHostThatWasOff prunes worker4 while an agent is down, whose snapshot then keeps that name.
 func (w scalingSite) checkHostThatWasOff(off *host) {
-	lb, worker4 := w.balancers[0], w.launchWorker("worker4")
+	worker4 := w.launchWorker("worker4")
 	for _, h := range w.permanent {
 		h.await("serf members -name=worker4", "alive")
 	}
@@ -162,17 +159,15 @@ func (w scalingSite) checkHostThatWasOff(off *host) {
 	for _, h := range running {
 		h.await("serf members -tag role=worker -status='failed|left' -columns=name | xargs", "^"+off.Node+" worker4\n$")
 	}
-	// No peer may still list worker4 or gossip its prune, or the agent would not need the job.
+	// No peer may still list worker4 or gossip its prune, so that only the handover removes it.
 	for _, h := range running {
 		h.sh("serf force-leave -prune worker4")
 	}
 	for _, h := range running {
 		h.await("serf info", `intent_queue = 0\n`)
 	}
-	// The return of the agent must invalidate a current cache.
-	lb.await("rm -rf "+pruneCache+"; "+w.job+"; ls "+pruneCache, `^prune-\w+\n$`)
 	off.MustStart(w)
-	lb.await(w.job, "^worker4\n$")
+	off.await("serf members -strict -remembered -name=worker4 && echo trusted", `^\s*trusted\n$`)
 	w.pruneUntilForgotten("worker4")
 }
 
@@ -194,7 +189,6 @@ func (w scalingSite) pruneUntilForgotten(name string) {
 		for _, h := range w.permanent {
 			known := h.sh("serf info | sed -n /lost_names/p; serf members -status='alive|leaving|failed' -name=" + name)
 			if strings.Contains(known, name) {
-				lb.sh("rm -rf " + pruneCache) // instead of waiting until it expires
 				return fmt.Errorf("%s has %q", h.Node, known)
 			}
 		}
