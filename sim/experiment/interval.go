@@ -10,8 +10,8 @@ import "serf/sim/experiment/internal/report"
 // same false failure. The following figures therefore have no interval in a single run, and need a
 // sweep of 2 seeds: reports of false failures, unless there were none; with faults, the time until
 // all members have reported a crash; and with HashiCorp's rules, that of gossipFigure. For the
-// figures that need more seeds, see seedsForInterval. Updates are events, queries, or changes of tags or values,
-// totalled across all seeds.
+// figures that need more seeds, see seedsForInterval. Updates are events, queries, or changes of
+// tags or values, totalled across all seeds.
 //
 // For the same reason, the study serf omits the interval for "periodic gossip only" if -runs
 // exceeds the number of members.

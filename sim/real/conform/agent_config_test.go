@@ -12,7 +12,7 @@ import (
 
 func agentChecks() []check {
 	return slices.Concat(startErrorChecks(), configErrorChecks(), configChecks, bannerChecks, logChecks, joinFlagChecks, signalChecks,
-		fileChecks, snapshotChecks, reloadChecks, telemetryChecks)
+		fileChecks, snapshotChecks, rememberChecks, reloadChecks, telemetryChecks)
 }
 
 // failStart runs an agent that must not start and returns its output.

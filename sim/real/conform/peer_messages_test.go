@@ -3,7 +3,6 @@
 package conform
 
 import (
-	"bytes"
 	"fmt"
 
 	"github.com/ugorji/go/codec"
@@ -131,15 +130,6 @@ func decode(b []byte, v any) (int, error) {
 	d := codec.NewDecoderBytes(b, oldProfile)
 	err := d.Decode(v)
 	return d.NumBytesRead(), err
-}
-
-// watchOf returns the number of the watch that follows a user state, or 0 if there is none.
-func watchOf(user []byte) uint64 {
-	n, _ := decode(user[1:], new(serfStateFields))
-	if rest, ok := bytes.CutPrefix(user[1+n:], body("w1")); ok {
-		return decodeAs[uint64](rest)
-	}
-	return 0
 }
 
 // decodeAs decodes b as a T. It returns the zero value if that fails.

@@ -82,6 +82,13 @@ var (
 	inLeaving      = section{protocolPage, "Leaving"}
 	inConflicts    = section{protocolPage, "Name conflicts"}
 	inReconnecting = section{protocolPage, "Reconnecting and reaping"}
+	inLockOuts     = section{protocolPage, "Lock-outs"}
+
+	inHandover      = section{protocolPage, "Handover"}
+	inSnapshotLines = section{protocolPage, "Lines in the snapshot"}
+	inValueTables   = section{protocolPage, "Tables"}
+	inSpreading     = section{protocolPage, "Offers"}
+	inValueRequests = section{protocolPage, "Requests"}
 
 	inRPCExample    = section{rpcPage, "Example"}
 	inFraming       = section{rpcPage, "Framing"}

@@ -12,7 +12,8 @@ import (
 
 func serfChecks() []check {
 	return slices.Concat(tagChecks, intentChecks, intentTransitionChecks(), leaveChecks, exchangeChecks, eventChecks, queryChecks,
-		memoryChecks, filterChecks(), relayChecks, malformedChecks(), keyQueryChecks, conflictChecks, coordinateChecks, repairChecks, serfLogChecks())
+		memoryChecks, filterChecks(), relayChecks, malformedChecks(), keyQueryChecks, conflictChecks, coordinateChecks, repairChecks,
+		handoverChecks, valueChecks, serfLogChecks())
 }
 
 // metadata returns the metadata that the agent announces.

@@ -48,6 +48,7 @@ type (
 		failed          uint32
 		from, width     uint64
 		clocks          [3]uint64
+		optional        []uint64 // the varints after plain
 	}
 )
 
@@ -128,7 +129,7 @@ func (p *peer) askDigest(a *agentProc, from, to uint64) digest {
 	p.t.expect(len(v) >= 7, "an ack with a Digest of 20 bytes and seven varints", m)
 	return digest{
 		members: binary.BigEndian.Uint64(b), failed: binary.BigEndian.Uint32(b[8:]), events: binary.BigEndian.Uint64(b[12:]),
-		from: v[0], width: v[1], clocks: [3]uint64(v[2:5]),
+		from: v[0], width: v[1], clocks: [3]uint64(v[2:5]), optional: v[7:],
 	}
 }
 
@@ -243,7 +244,7 @@ var repairChecks = []check{
 			p.addMember(a, "x", tags(nil))
 			p.send(a, message(typeDead, failureReport{1, "x", p.name}))
 			a.awaitStatus("x", "failed")
-			watch := watchOf(p.pushPull(a, false, nil, p.self(1)).user)
+			watch := t.handoverOf(p.pushPull(a, false, nil, p.self(1)).user).id
 			t.equal("failed", p.askDigest(a, 1, 1).failed, uint32(mix(fnv([]byte("x")))+watch))
 		}},
 	{"20", "comparison-returns-what-differs", extension, inComparison,

@@ -44,6 +44,8 @@ var (
 		"20": "digests",
 		"21": "fetches",
 		"22": "ages of events",
+		"23": "departed members",
+		"24": "values",
 	}
 	rpcSubjects = map[string]string{
 		"1": "framing",
