@@ -71,11 +71,25 @@ func (h *host) lookDetector() bool {
 			if a != nil && b != nil && a.Status == b.Status && a.Incarnation == b.Incarnation {
 				return
 			}
-			name := cmp.Or(b, a).Info.Name
-			h.world.see(Sight{Kind: SawRecord, Host: h.index, Life: h.lives, Member: h.world.byName[name],
-				Was: known(a), Is: known(b), Late: h.inbox.late})
+			member := h.world.byName[cmp.Or(b, a).Info.Name]
+			s := Sight{Kind: SawRecord, Host: h.index, Life: h.lives, Member: member, Was: known(a), Late: h.inbox.late}
+			if h.world.hosts[member].replacesEntry(a, b) {
+				h.world.see(s)
+				s.Was = Known{}
+			}
+			s.Is = known(b)
+			h.world.see(s)
 		})
 	return true
+}
+
+// replacesEntry reports whether a peer has replaced the entry of an earlier run of h, which had
+// departed at another address. The new run needs no higher incarnation then.
+func (h *host) replacesEntry(was, is *swim.MemberState) bool {
+	if was == nil || is == nil || was.Status < swim.Dead || is.Incarnation > was.Incarnation {
+		return false
+	}
+	return h.lives > 1 && swim.SameAddr(is.Info.Addr, h.addr()) && !swim.SameAddr(was.Info.Addr, h.addr())
 }
 
 // traceDetector is lookDetector without DetectorView, which changes when the member reuses memory,

@@ -11,7 +11,7 @@ import (
 
 func rpcChecks() []check {
 	return slices.Concat(framingChecks, sessionChecks, authChecks(), rpcErrorChecks(), rpcMemberChecks(), rpcCommandChecks,
-		rpcStreamChecks, rpcQueryChecks, rpcKeyChecks, rpcExampleChecks)
+		rpcStreamChecks, rpcQueryChecks, rpcKeyChecks, lockOutChecks, rpcExampleChecks)
 }
 
 // rpcRaw encodes the header of a command in the old MessagePack profile, like clients from before
