@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"serf/membership/snapshot"
@@ -70,20 +71,9 @@ func (d *disk) open() *snapshot.Recovered {
 // openSnapshot reads and dates the snapshot, as package agent/internal/snapfile does.
 func (h *host) openSnapshot() *snapshot.Recovered {
 	r := h.disk.open()
-	var knownAt time.Time
-	if r != nil {
-		if !r.WasAlone && len(r.Alive) > 0 {
-			r.KnownAt = h.disk.modified
-		}
-		knownAt = r.KnownAt
-	}
-	// The writes of a run that meets no peer must not make the members seem current.
-	for _, record := range []snapshot.Record{
-		{Kind: snapshot.RecordNode, Name: h.name},
-		{Kind: snapshot.RecordKnownAt, LTime: uint64(max(knownAt.UnixMilli(), 1))},
-	} {
-		h.disk.append(h.world.clock.now, h.now(), record)
-	}
+	knownAt := cmp.Or(r, new(snapshot.Recovered)).Date(h.disk.modified)
+	h.disk.append(h.world.clock.now, h.now(), snapshot.Record{Kind: snapshot.RecordNode, Name: h.name})
+	h.disk.append(h.world.clock.now, h.now(), knownAt)
 	return r
 }
 
