@@ -2,9 +2,11 @@ package sim
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"serf/membership"
+	"serf/membership/valuetable"
 )
 
 // saveTime is the time that a disk needs for the shared values. A crash within it loses the change.
@@ -29,6 +31,22 @@ func (w *World) SetValues(i int, texts map[string]string) error {
 // Value returns the text of a shared value on host i, which must be up.
 func (w *World) Value(i int, name string) string {
 	return w.hosts[i].cluster.Values().Table.Entries[name].Text
+}
+
+// presetValues writes Options.Values to the disks of all hosts.
+func (w *World) presetValues() error {
+	if len(w.options.Values) == 0 {
+		return nil
+	}
+	table, err := valuetable.Table{}.Write(w.options.Values, "setup", "", time.Unix(0, 0))
+	if err != nil {
+		return fmt.Errorf("sim: %w", err)
+	}
+	w.hasValues = true
+	for i := range w.hosts {
+		w.hosts[i].disk.values = table
+	}
+	return nil
 }
 
 // loadValues passes the values on the disk to a member that has just started.

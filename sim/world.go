@@ -52,6 +52,8 @@ type Options struct {
 	Skew time.Duration
 	// Epoch is the time after 1970 that a correct clock shows when the simulation starts.
 	Epoch time.Duration
+	// Values are the shared values that the initial hosts have at their first start.
+	Values map[string]string
 	// Snapshots enables snapshots on the simulated disks. Restarted hosts recover from them.
 	Snapshots bool
 	// StartupOf, unless nil, returns the settings of a host, and Snapshots is ignored. Otherwise
@@ -108,7 +110,7 @@ type World struct {
 	known      *membership.SharedState // nil unless Shared
 	populating bool                    // hosts start with all others in their member tables
 	tried      bool                    // Freeze, Slow, Block or Pace was called
-	hasValues  bool                    // SetValues was called
+	hasValues  bool                    // a host has had shared values
 	watch      watch
 	shared     processors
 	scratch    []byte // buffer for encoded states
@@ -117,8 +119,8 @@ type World struct {
 // largeWorld is the number of hosts from which on their data exceeds the processor's cache.
 const largeWorld = 500
 
-// NewWorld returns a simulated cluster whose hosts are all down. It returns an error if Key is
-// invalid.
+// NewWorld returns a simulated cluster whose hosts are all down. It returns an error if Key or
+// Values is invalid.
 func NewWorld(o Options) (*World, error) {
 	if o.Hosts >= largeWorld {
 		useLargePages()
@@ -150,6 +152,9 @@ func NewWorld(o Options) (*World, error) {
 	}
 	for range o.Hosts {
 		w.addHost()
+	}
+	if err := w.presetValues(); err != nil {
+		return nil, err
 	}
 	return w, nil
 }

@@ -21,13 +21,15 @@ const valuesPause = 15 * time.Second
 // runValues measures gossip alone. An agent also sends a change directly to up to 1,000 members.
 func runValues(ctx context.Context, p Params) (*Report, error) {
 	r := &Report{Name: "values", Title: "Spread of shared values", Setting: p.setting(), Seed: p.seed()}
+	const name = "db.primary"
+	// The first value of a cluster is slower, because a member without values asks only one peer.
+	p.values = map[string]string{name: "db.example.com:5432"}
 	w, err := p.world(ctx)
 	if err != nil {
 		return nil, err
 	}
 	t := p.watch(w)
 	p.applyInitialFaults(w)
-	const name = "db.primary"
 	var text string // of the last change
 	var writer, of, changes int
 	var reached arrivals // of the last change

@@ -31,7 +31,6 @@ const (
 //   - A host that was pruned or has expired is in no list, and never returns to one.
 //
 // A member that has been running since the last agreement must keep the last two rules at all times.
-// The clocks of the hosts are no excuse, except where stated below.
 //
 // Members may differ about a host in these cases:
 //
@@ -40,10 +39,15 @@ const (
 //   - It was forced to leave, and no running member has seen it depart. Only such a member tells
 //     those that have missed the forced leave.
 //
-// After a time without any running host, the members must only agree, unless one of them has started
-// with its snapshot from the last agreement, and with the clock that it had then. A host that
-// does not return from such a power cut counts as failed since its end. Its age begins again if the
-// next cut follows within recordTime.
+// A wrong clock is no excuse while any host keeps running. After a power cut of all hosts, only their
+// disks and clocks know the past:
+//
+//   - Unless a host starts with its snapshot from the last agreement, and with the clock that it had
+//     then, the members must only agree with each other.
+//   - If a host starts with a snapshot and another clock, departed members may expire late, or early
+//     by as much as that clock has advanced. They need not expire everywhere at the same time.
+//   - A host that does not return counts as failed since the end of the cut. Its age begins again if
+//     the next cut follows within recordTime.
 type Departures struct {
 	cluster            Cluster
 	failedFor, leftFor time.Duration // until a member expires
@@ -61,9 +65,11 @@ type departureHost struct {
 	isWitness  bool          // it has been running since the last agreement
 	keepsProof bool          // it took part in the last agreement, has not left, and has the same clock
 	prunedAt   time.Duration // the latest prune, or 0
+	clockMoved time.Duration // since it last took part in an agreement
 
 	// The other fields are reset when the host starts.
 	downAt      time.Duration
+	mayHaveLeft bool // it was ever asked or forced to leave
 	wasMissed   bool // a member that had joined did not list it when it went down
 	wasForced   bool // to leave, with or without a prune
 	isPruned    bool // since the last agreement
@@ -72,6 +78,9 @@ type departureHost struct {
 	tags        map[string]string // on which all members have agreed, or nil
 	listedAt    time.Duration     // the first agreement that listed it as departed, or 0
 	isPresumed  bool              // that agreement followed a power cut
+	// isMisdated reports that a wrong clock may have changed its age, and added up to ageAdded.
+	isMisdated bool
+	ageAdded   time.Duration
 }
 
 // standing is what the last agreement says about a host.
@@ -99,13 +108,14 @@ func (c *Departures) See(s *Sight) error {
 	h := &c.hosts[s.Host]
 	switch s.Kind {
 	case SawStart:
-		*h = departureHost{keepsProof: h.keepsProof && s.Recovered, prunedAt: h.prunedAt}
-		c.running++
-		c.isForgotten = c.isForgotten && !h.keepsProof
+		c.noteStart(h, s.Recovered)
 	case SawSync:
 		h.hasJoined = true
-	case SawLeave, SawReset:
+	case SawLeave:
 		h.keepsProof = false
+	case SawReset:
+		h.keepsProof = false
+		h.clockMoved += s.Step
 	case SawCrash:
 		c.noteCrash(s.Host, s.At)
 	case SawForce:
@@ -118,8 +128,26 @@ func (c *Departures) See(s *Sight) error {
 	return nil
 }
 
+func (c *Departures) noteStart(h *departureHost, hasSnapshot bool) {
+	*h = departureHost{keepsProof: h.keepsProof && hasSnapshot, prunedAt: h.prunedAt, clockMoved: h.clockMoved}
+	c.running++
+	if h.keepsProof {
+		c.isForgotten = false
+	}
+	if !c.hadPowerCut || !hasSnapshot || h.clockMoved == 0 {
+		return
+	}
+	for i := range c.hosts {
+		if departed := &c.hosts[i]; departed.downAt != 0 {
+			departed.isMisdated = true
+			departed.ageAdded += max(h.clockMoved, 0)
+		}
+	}
+}
+
 func (h *departureHost) noteForce(s *Sight) {
 	h.wasForced = true
+	h.mayHaveLeft = true
 	if s.Prune {
 		h.isPruned = true
 		h.prunedAt = s.At
@@ -129,6 +157,7 @@ func (h *departureHost) noteForce(s *Sight) {
 func (c *Departures) noteCrash(host int, now time.Duration) {
 	h := &c.hosts[host]
 	h.downAt = now
+	h.mayHaveLeft = c.cluster.Host(host).Left
 	h.hasJoined = false
 	h.isWitness = false
 	h.mayBePruned = h.prunedAt != 0 && now-h.prunedAt < refutedPruneTime
@@ -183,16 +212,23 @@ func (c *Departures) checkWitness(viewer int, now time.Duration) error {
 // keepsStanding returns an error if a member contradicts the last agreement about a host that is down.
 func (c *Departures) keepsStanding(viewer, host int, now time.Duration) error {
 	h, m := &c.hosts[host], c.entry(viewer, host)
-	mayExpire := now-h.downAt > min(c.failedFor, c.leftFor)-expirySlack
 	switch {
 	case h.standing == removed && m != nil:
 		return fmt.Errorf("n%05d lists n%05d as %v, although all members had removed it", viewer, host, m.Status)
-	case h.standing == listed && m == nil && !h.isPruned && !h.mayBePruned && !mayExpire:
+	case h.standing == listed && m == nil && !h.isPruned && !h.mayBePruned && !c.mayExpire(h, now):
 		return fmt.Errorf("n%05d does not list n%05d, which has neither been pruned nor expired", viewer, host)
 	case m != nil && h.tags != nil && !maps.Equal(m.Tags, h.tags):
 		return fmt.Errorf("n%05d lists n%05d with the tags %v, not %v", viewer, host, m.Tags, h.tags)
 	}
 	return nil
+}
+
+func (c *Departures) mayExpire(h *departureHost, now time.Duration) bool {
+	timeout := c.failedFor
+	if h.mayHaveLeft {
+		timeout = min(timeout, c.leftFor)
+	}
+	return now-h.downAt+h.ageAdded > timeout-expirySlack
 }
 
 // Agree returns an error if the members break a rule. Otherwise their lists are the new agreement.
@@ -228,7 +264,7 @@ func (c *Departures) compare(viewers []int, host int, now time.Duration) error {
 			}
 		}
 		first, own := statusOf(c.entry(viewers[0], host)), statusOf(c.entry(viewer, host))
-		if first != own && !c.mayDiffer(viewers, host, first, own) {
+		if first != own && !c.mayDiffer(viewers, host, first, own, now) {
 			return fmt.Errorf("n%05d lists n%05d as %v, but n%05d lists it as %v", viewers[0], host, first, viewer, own)
 		}
 	}
@@ -255,17 +291,17 @@ func (c *Departures) hasRemoved(viewer, host int, now time.Duration) error {
 	switch {
 	case h.isPruned && h.listedAt != 0:
 		return fmt.Errorf("n%05d lists n%05d as %v, although it was pruned", viewer, host, m.Status)
-	case h.listedAt != 0 && now-h.listedAt > timeout+expirySlack:
+	case h.listedAt != 0 && !h.isMisdated && now-h.listedAt > timeout+expirySlack:
 		return fmt.Errorf("n%05d lists n%05d as %v, although it departed over %v ago", viewer, host, m.Status, now-h.listedAt)
 	}
 	return nil
 }
 
 // mayDiffer reports whether an exception allows two members to list a host with these statuses.
-func (c *Departures) mayDiffer(viewers []int, host int, a, b eventbus.Status) bool {
+func (c *Departures) mayDiffer(viewers []int, host int, a, b eventbus.Status, now time.Duration) bool {
 	h := &c.hosts[host]
 	if a == eventbus.StatusNone || b == eventbus.StatusNone {
-		return h.wasMissed
+		return h.wasMissed || (h.isMisdated && c.mayExpire(h, now))
 	}
 	sawItDepart := func(viewer int) bool {
 		return statusOf(find(c.cluster.Members(viewer), c.cluster.Host(host).Name)) == eventbus.StatusLeft
@@ -278,6 +314,9 @@ func (c *Departures) decide(viewers []int, host int, now time.Duration) {
 	h := &c.hosts[host]
 	h.isWitness = slices.Contains(viewers, host)
 	h.keepsProof = h.isWitness
+	if h.isWitness {
+		h.clockMoved = 0
+	}
 	h.isPruned = false
 	var entries []*membership.Member
 	for _, viewer := range viewers {

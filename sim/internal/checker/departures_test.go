@@ -108,7 +108,7 @@ func (f *fleet) cutPower(resetsB bool, snapshots ...int) {
 	f.crash(0)
 	f.crash(1)
 	if resetsB {
-		f.see(Sight{Kind: SawReset, Host: 1})
+		f.see(Sight{Kind: SawReset, Host: 1, Step: 2 * time.Hour})
 	}
 	for i := range 2 {
 		f.start(i, slices.Contains(snapshots, i))
@@ -144,6 +144,17 @@ func TestMembersMustAgreeOnDepartures(t *testing.T) {
 		"difference after that cut":      {func(f *fleet) { f.fail(); f.cutPower(false) }, failed, none, differ},
 		"only snapshot has a new clock":  {func(f *fleet) { f.remove(); f.cutPower(true, 1) }, failed, failed, ""},
 		"other snapshot has a new clock": {func(f *fleet) { f.remove(); f.cutPower(true, 0, 1) }, failed, failed, revived},
+		"early expiry by that clock":     {func(f *fleet) { f.fail(); f.now += 23 * time.Hour; f.cutPower(true, 0, 1) }, failed, none, ""},
+		"too early for that clock":       {func(f *fleet) { f.fail(); f.now += 21 * time.Hour; f.cutPower(true, 0, 1) }, failed, none, lost},
+		"new clock without a power cut": {
+			func(f *fleet) {
+				f.fail()
+				f.now += 23 * time.Hour
+				f.crash(1)
+				f.see(Sight{Kind: SawReset, Host: 1, Step: 2 * time.Hour})
+				f.start(1, true)
+			}, failed, none, lost,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFleet(t)
