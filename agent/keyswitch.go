@@ -28,7 +28,8 @@ var (
 	errPlaintext = errors.New("this agent accepts or sends unencrypted messages, so no key locks a host out; " +
 		"restart it without those settings")
 	errNotExpected = errors.New("this agent expects no key; if serf keys -list does not show the new key, " +
-		"run serf keys -expect on all trusted hosts")
+		"run serf keys -expect on all trusted hosts; " +
+		"otherwise run serf force-leave -prune for each excluded member that is still listed")
 )
 
 // ExpectKey gives this agent a new key of 16, 24 or 32 bytes, in base64, for a lock-out: see

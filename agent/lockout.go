@@ -42,6 +42,8 @@ var (
 	errOnlyMember = errors.New("no key was changed, because no other member expects the key; " +
 		"run serf keys -expect on the other trusted hosts, or add -force if there are none; " +
 		"if this host has missed a lock-out, reset it instead")
+	errUnknownName = errors.New("no key was changed, because -without has a name that no member has; " +
+		"compare it with serf members, or omit it if that member was already removed")
 	errOthersOmitted = errors.New("no key was changed, because these members would be locked out too; " +
 		"run serf keys -expect on their hosts, or add -without=NAME for each; then run this command again")
 	errIncomplete = errors.New("the key was switched, but the lock-out is not complete; " +
@@ -53,6 +55,7 @@ var (
 const (
 	textHasKey       = "has the new key"
 	textNotExpecting = "does not expect the key"
+	textUnknown      = "is not a member"
 	textFailed       = "has failed"
 	textSilent       = "no response"
 	textOtherKeys    = "also accepts other keys, whose holders can list the new one"
@@ -64,10 +67,10 @@ const (
 // key of all members that expect it, and prunes the other members. Unlike a rotation, it does not
 // send the key to any member. Call it on one member.
 //
-// SwitchKey changes nothing if a named member has the key, if no other member expects it, or if a
-// member that does not expect it is neither named nor has left. [ForceKeys] overrides all but the
-// first reason. The Messages of the result name the members that the error is about. Once the agent
-// has switched, SwitchKey finishes even if ctx ends.
+// SwitchKey changes nothing if a named member has the key, if no other member expects it, if a name
+// is unknown, or if a member that does not expect the key is neither named nor has left. [ForceKeys]
+// overrides all but the first reason. The Messages of the result name the members that the error is
+// about. Once the agent has switched, SwitchKey finishes even if ctx ends.
 //
 // Failed of the result has the removed members, except those that had left and were not named,
 // which are in Left. The members in NotStored would have their old keys after a restart.
@@ -130,12 +133,24 @@ func (o *lockOut) check(ctx context.Context, force bool) (objections map[string]
 	case force:
 		return nil, nil
 	}
-	objections = o.omitted(rings)
+	known := o.known()
+	objections = o.omitted(known, rings)
+	hasUnknownName := false
+	for name := range o.named {
+		if _, isKnown := known[name]; !isKnown {
+			objections[name] = textUnknown
+			hasUnknownName = true
+		}
+	}
 	switch {
 	case len(o.ready) < 2:
 		// Suppose that this host was down during a lock-out, and has since rejoined the excluded
 		// host. With the new key, it would bring that host's values and events into the cluster.
 		return objections, errOnlyMember
+	case hasUnknownName:
+		// Suppose that the loop has included web3 by mistake, and the operator names wbe3. The
+		// command would otherwise succeed, although web3 remains a member.
+		return objections, errUnknownName
 	case len(objections) > 0:
 		return objections, errOthersOmitted
 	}
@@ -165,11 +180,11 @@ func (o *lockOut) showsKey(name string, ring eventbus.KeyResponse) bool {
 	return ring.Proof == keystore.Proof(key, name) || ring.PrimaryKey == base64.StdEncoding.EncodeToString(key)
 }
 
-// omitted returns the members that would be locked out although they are not named, each with the
-// reason. rings has all responses.
-func (o *lockOut) omitted(rings keystore.Rings) map[string]string {
+// omitted returns the known members that would be locked out although they are not named, each with
+// the reason. rings has all responses.
+func (o *lockOut) omitted(known map[string]eventbus.Status, rings keystore.Rings) map[string]string {
 	reasons := make(map[string]string)
-	for name, status := range o.known() {
+	for name, status := range known {
 		switch {
 		case hasResponded(o.ready, name) || o.named[name]:
 			// The switch does with this member what the operator wants.
@@ -249,12 +264,14 @@ func (o *lockOut) finish() (*KeyResult, error) {
 	}
 	slices.Sort(excluded)
 	for _, name := range excluded {
-		switch {
+		switch status, isKnown := known[name]; {
+		case !isKnown:
+			// Only force lets such a name pass. The result must not suggest that it was a member.
 		case result.Messages[name] != "":
 			// It is named, but has the key.
 		case slices.Contains(remaining, name):
 			result.Messages[name] = textNotRemoved
-		case known[name] == eventbus.StatusLeft && !o.named[name]:
+		case status == eventbus.StatusLeft && !o.named[name]:
 			result.Left = append(result.Left, name)
 		default:
 			result.Failed = append(result.Failed, name)

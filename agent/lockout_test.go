@@ -245,6 +245,17 @@ func TestSwitchRefusesIfANamedHostHasTheKey(t *testing.T) {
 	})
 }
 
+func TestSwitchRefusesANameThatNoMemberHas(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		trusted, excluded := w.expectingCluster(3)
+		w.expect(excluded)
+		w.wantRefusal(trusted, errUnknownName, map[string]string{"m3": textUnknown}, "m3")
+		r, err := trusted[0].SwitchKey(ForceKeys(t.Context()), "m3")
+		testutil.Require(t, err)
+		testutil.Want(t, "removed members", len(r.Failed), 0)
+	})
+}
+
 // n3 was down during the lock-out, and has since rejoined the excluded host.
 func TestLateHostCannotSwitchWithItsValues(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {

@@ -50,6 +50,10 @@ class Order(unittest.TestCase):
                 got = {name: (o.next_key, o.locked_out) for name, o in decision.orders.items()}
                 self.assertEqual(got, dict.fromkeys("ab", ("next", want)))
 
+    def test_hosts_that_are_down_or_were_locked_out_need_not_be_members(self) -> None:
+        decision = lock_out("x y", switched("a"), switched("b"), limit="ab", listed="abc")
+        self.assertEqual(decision.orders["a"].maybe_removed, ["x", "c"])
+
     def test_a_mistake_stops_the_run(self) -> None:
         a, b, c = running("a"), running("b"), running("c")
         for case, variable, hosts, listed, seeds, message in [
@@ -113,13 +117,15 @@ class LateHost(unittest.TestCase):
 
 
 class Switch(unittest.TestCase):
-    def switch(self, listed: str, members: dict[str, str], result: dict[str, Any]) -> list[str]:
-        """Locks out x from the host a, and returns the arguments of the command."""
+    def switch(self, listed: str, members: dict[str, str], *results: dict[str, Any],
+               maybe_removed: str = "") -> list[str]:
+        """Locks out x from the host a, and returns the arguments of the last command."""
         agent = mock.Mock()
         agent.name = "a"
         agent.ask.side_effect = [
-            {"members": [{"name": n, "status": s} for n, s in members.items()]}, result]
-        orders = Orders("old", "old", None, [], list(listed), [], "next", ["x"])
+            {"members": [{"name": n, "status": s} for n, s in members.items()]}, *results]
+        orders = Orders("old", "old", None, [], list(listed), [], "next", ["x"],
+                        list(maybe_removed))
         with mock.patch("switch.Agent", return_value=agent):
             switch.main(Inventory({}, [], None), orders)
         return list(agent.ask.call_args[0])
@@ -139,3 +145,10 @@ class Switch(unittest.TestCase):
     def test_a_refusal_names_the_members(self) -> None:
         with self.assertRaisesRegex(Stop, "b: has failed.*no key was changed.*serf_lock_out"):
             self.switch("ab", {}, {"error": "no key was changed", "messages": {"b": "has failed"}})
+
+    def test_an_unknown_name_passes_only_if_it_may_have_been_removed(self) -> None:
+        refusal = {"error": "no key was changed", "messages": {"x": "is not a member"}}
+        with self.assertRaisesRegex(Stop, "x: is not a member"):
+            self.switch("ab", {}, refusal, {"removed": []})
+        self.assertEqual(self.switch("ab", {}, refusal, {"removed": []}, maybe_removed="x"),
+                         ["keys", "-switch"])

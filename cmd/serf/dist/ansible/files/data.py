@@ -74,6 +74,7 @@ class Orders:
     silent: list[str]  # the hosts outside --limit that could not be inspected
     next_key: str | None = None  # replaces key in a lock-out
     locked_out: list[str] = field(default_factory=list)  # the members that must not get next_key
+    maybe_removed: list[str] = field(default_factory=list)  # those of them that need not be members
     missed_lock_out: bool = False  # the host has a key that a lock-out has replaced
     prune: list[str] = field(default_factory=list)  # the members that were locked out meanwhile
 

@@ -25,10 +25,13 @@ def order(decision: Decision, variable: str, key: str, listed: list[str],
                    ". Include them, or remove them from the inventory and add them to "
                    "serf_lock_out.")
 
+    # An interrupted run may have removed a member already.
+    earlier = {member for proposal in run.values() for member in proposal.facts.locked_out}
     decision.order.locks_out = True
     for name, orders in decision.orders.items():
         orders.next_key = key
         orders.locked_out = names + omitted
+        orders.maybe_removed = [member for member in names if member in earlier] + omitted
         decision.changes[name].append("replace the key")
         decision.changes[name] += ["lock out " + member for member in names]
         decision.changes[name] += [f"lock out {down} until a later run finds it up"
