@@ -23,9 +23,11 @@ type knownLimit struct {
 }
 
 const (
-	// A load balancer with a TCP check has no request that it could time, so it believes the agents.
+	// A load balancer with a TCP check has no request that it could time, so it believes the
+	// agents.
 	cannotTime = "the load balancer cannot time the queue"
-	// A pass on another port is no substitute, because another site may have taken over the address.
+	// A pass on another port is no substitute, because another site may have taken over the
+	// address.
 	cannotCheck = "the load balancer cannot check a server in place of its agent"
 	// The remedy is a longer -drain.
 	hidesQueue = "the check does not show that the queue outlasts -drain"
@@ -64,7 +66,8 @@ var knownLimits = []knownLimit{
 		always: []fault{victimUnlisted},
 	},
 	{
-		// All checks fail, so all servers stay, unless one result comes a step later than the others.
+		// All checks fail, so all servers stay, unless one result comes a step later than the
+		// others.
 		reason: cannotCheck, setups: "dropped", situations: "lb-agent-restarts",
 		sometimes: []fault{othersUnlisted, victimUnlisted},
 	},

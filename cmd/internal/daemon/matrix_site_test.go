@@ -249,8 +249,8 @@ func (s *matrixSite) serveReleases(a *siteServer) {
 	h.Releases.Serve(h.Responder, &runtest.ReleaseHost{Host: h, Services: []string{"http"}})
 }
 
-// asInLastRelease imitates how the last release of serf judges a timeout: it means busy however long
-// it lasts, but broken behind a redirect. All else of that server is the current code.
+// asInLastRelease imitates how the last release of serf judges a timeout: it means busy however
+// long it lasts, but broken behind a redirect. All else of that server is the current code.
 func (s *matrixSite) asInLastRelease(statuses []check.Status) []check.Status {
 	for i, status := range statuses {
 		hasTimedOut := status.Failure == attempt.Slow || status.Failure == attempt.Hung

@@ -98,7 +98,8 @@ type service struct {
 	respondedAt time.Time
 	// last is the result of the latest attempt, before resolve has judged its redirect.
 	last Result
-	// late is the attempt that is left to finish. It is nil if there is none, and while stop is nil.
+	// late is the attempt that is left to finish. It is nil if there is none, and while stop is
+	// nil.
 	late *lateAttempt
 
 	// These are what was logged last.

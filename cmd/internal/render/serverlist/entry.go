@@ -62,8 +62,8 @@ type entry struct {
 	// it as down. It is set only while Claim is down.
 	WasBusy bool `json:",omitzero"`
 
-	// listedAt is when the server was last listed, or kept in an outage. It is zero for a server that
-	// must not return if the others go down.
+	// listedAt is when the server was last listed, or kept in an outage. It is zero for a server
+	// that must not return if the others go down.
 	listedAt time.Time
 	// connection is View.Connection of the last view that had the member.
 	connection int
@@ -89,8 +89,8 @@ type entry struct {
 	watch *stopwatch
 	// isBusy reports that the server seems down, but may only have a queue. It requires watch.
 	isBusy bool
-	// usedAt is the last update that found the server in List.Last, and addedAt the first of those in
-	// a row. addedAt is zero for the servers of the first list.
+	// usedAt is the last update that found the server in List.Last, and addedAt the first of those
+	// in a row. addedAt is zero for the servers of the first list.
 	usedAt, addedAt time.Time
 }
 

@@ -43,8 +43,8 @@ type List struct {
 	// usedAt is the last update that has set entry.usedAt. An entry with the same time was in Last
 	// then.
 	usedAt time.Time
-	// updatedAt is the time of the last call of Update or Extend. No other time in the list is later,
-	// except for stored ones and those of stopwatches.
+	// updatedAt is the time of the last call of Update or Extend. No other time in the list is
+	// later, except for stored ones and those of stopwatches.
 	updatedAt time.Time
 }
 

@@ -183,7 +183,8 @@ func (l *List) observeAbsence(now time.Time, v View, e *entry) {
 	mayBeCutOff := l.Unchecked && !v.Trusted
 	e.isSuspect = false
 	hasDisappeared := v.Connection != 0 && e.connection == v.Connection
-	// An agent that has not rejoined yet may have received the leave of a restart, but not the return.
+	// An agent that has not rejoined yet may have received the leave of a restart, but not the
+	// return.
 	isRemoved := v.Removed[e.Name] && v.Trusted
 	wasPruned := (hasDisappeared || isRemoved) && !mayBeCutOff
 	switch {

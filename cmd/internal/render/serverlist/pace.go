@@ -10,11 +10,11 @@ import (
 
 // This file tells a server that is busy from one that is broken.
 //
-// A check waits in the same queue as the requests, so in a traffic peak it times out on servers that
-// work. Their agents cannot know how the other servers are doing, but the load balancer can. When a
-// listed server is announced as down, the list times a check of that server and of a few others. The
-// server stays while it is late, but not much later than the quickest of them. The same goes for a
-// server whose agent is away, if the load balancer's check times out in its place.
+// A check waits in the same queue as the requests, so in a traffic peak it times out on servers
+// that work. Their agents cannot know how the other servers are doing, but the load balancer can.
+// When a listed server is announced as down, the list times a check of that server and of a few
+// others. The server stays while it is late, but not much later than the quickest of them. The same
+// goes for a server whose agent is away, if the load balancer's check times out in its place.
 //
 // Agents and releases still count a late response as a failure. Each alternative makes some
 // other case worse:
@@ -34,8 +34,8 @@ const (
 	// paceDecay is the number of seconds in which the remembered pace falls by one. The queues of a
 	// peak do not empty together.
 	paceDecay = 10
-	// warmUp is how long a server that enters the list is quick only because it has had no requests.
-	// The file can follow 10 s later.
+	// warmUp is how long a server that enters the list is quick only because it has had no
+	// requests. The file can follow 10 s later.
 	warmUp = 20 * time.Second
 	// witnessesMax limits the announced servers that are timed.
 	witnessesMax = 3

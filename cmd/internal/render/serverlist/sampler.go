@@ -25,7 +25,8 @@ type Sampler struct {
 
 	// samples are the servers of the last Update, in its order.
 	samples []*sample
-	// byName has all samples, and the known servers that have left the list since they were samples.
+	// byName has all samples, and the known servers that have left the list since they were
+	// samples.
 	byName map[string]*sample
 	// dueAt is the earliest start of the next attempt. It is zero if that must not wait.
 	dueAt time.Time

@@ -46,7 +46,8 @@ func (l *List) isRepeated(now time.Time, previous []Server, r Result) bool {
 	isSame := func(a, b Server) bool { return a.Name == b.Name && a.Addr == b.Addr }
 	isUnchanged := len(r.Changes) == 0 && slices.EqualFunc(previous, l.Last, isSame)
 	countsSeconds := len(r.Time) > 0 || len(r.Awaited) > 0
-	// In a second update at the same time, the times that only the first has set would seem renewed.
+	// In a second update at the same time, the times that only the first has set would seem
+	// renewed.
 	isLater := now.After(l.updatedAt)
 	return isUnchanged && !countsSeconds && isLater
 }

@@ -287,6 +287,7 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 		Leased: s.state.Leased, LeaseLeft: s.leaseLeft(now), ServedDuring: s.servedDuring,
 		FailedVersion: s.failedVersion, FailedCheck: s.failedCheck, FailedOn: s.peers.failedOn, RestoredIn: s.restoredIn,
 	}
+	status.MayBeBusy = s.host.Check.mayBeBusy()
 	status.IsMarkIdle = s.state.KeepsTurn && s.job == nil
 	if s.storage.hasTried(s.stateToStore()) {
 		status.Stored, status.StoreError = s.storage.failure == "", s.storage.failure

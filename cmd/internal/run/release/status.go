@@ -73,7 +73,11 @@ type Status struct {
 	Rollback     string   // a version that has passed here in a rollback without a commit
 	// Unsteady reports that its service has been down within steadyTime, other than for an install.
 	Unsteady bool
-	Starting bool // its service has not been up since its agent started
+	// Starting asks a command to wait although Health is Down: the service has not been up since
+	// its agent started, or see Server.isStillBusy.
+	Starting bool
+	// MayBeBusy reports that its check times out, but that it may still serve requests.
+	MayBeBusy bool
 	// Releases below the stamp Stopped get no further install. StoppedBy is the text for that.
 	Stopped   Stamp
 	StoppedBy string

@@ -96,7 +96,9 @@ func (i intent) describeDrains(balancers []string) string {
 
 // isDown reports whether the server had no requests to lose.
 func (i intent) isDown(server string) bool {
-	return i.statuses[server].Health == release.Down || i.statuses[server].Health == release.Held
+	s := i.statuses[server]
+	// In a traffic peak, a server is down and yet gets requests.
+	return (s.Health == release.Down && !s.MayBeBusy) || s.Health == release.Held
 }
 
 // goesBack reports whether the server waits for no load balancer because it leaves a version: in a

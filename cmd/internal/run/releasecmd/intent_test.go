@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"serf/cmd/internal/daemon/check"
+	"serf/cmd/internal/daemon/check/attempt"
 	"serf/cmd/internal/run/runtest"
 	"serf/sim/testutil"
 )
@@ -88,6 +90,18 @@ func TestPlanNamesWhoConfirmsDrains(t *testing.T) {
 		s.Pass(time.Minute)
 		wantPlan(s, s.Release("v1"), "roll back from v4 to v1 on 2 servers."+nothingUndoes,
 			"servers will drain as usual, but no load balancer will confirm it: a rollback does not wait for n2, n3.")
+	})
+}
+
+func TestPlanDoesNotExemptABusyServerFromConfirmations(t *testing.T) {
+	runtest.InReleaseSite(t, 3, func(s *runtest.ReleaseSite) {
+		tagBalancer(s, 2, never)
+		for i, kind := range []attempt.Kind{attempt.Slow, attempt.Hung} {
+			late := check.Status{Name: "http", Reason: "no result", Failure: kind, FailedAt: time.Now().Add(time.Hour)}
+			s.Change(func() { s.Servers[i].Fixed = []check.Status{late} })
+		}
+		s.Pass(time.Minute)
+		wantPlan(s, s.DryRun("v1"), "install v1 on 2 servers.", "each drain must be confirmed by n2, except on n1 (down).")
 	})
 }
 
