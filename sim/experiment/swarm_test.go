@@ -113,6 +113,23 @@ func TestLargeTrialsThatFailedKeepAllInvariants(t *testing.T) {
 	})
 }
 
+func TestTurnoversThatFailedKeepAllInvariants(t *testing.T) {
+	testutil.Slow(t)
+	for _, failed := range []failedTrial{
+		{19, 5, "after a power cut, a clock that was behind made an old snapshot seem the newest"},
+		{39, 5, "a clock that was ahead made a snapshot seem older than the cluster's watch"},
+		{1139, 8, "two new members met before they met the only survivor, and ignored its list"},
+		{1238, 5, "a private member returned from the snapshot after a second power cut"},
+		{1460, 5, "a departure from before a change of the clock counted as one that no member had seen"},
+		{2488, 11, "a member kept the age that it had presumed, although the cluster knew the real one"},
+	} {
+		trial := DrawTrial(failed.seed, failed.hosts)
+		if out, err := trial.Run(); err != nil || out.Violation != nil || !trial.turnover {
+			t.Errorf("%v\nviolation %v, error %v\nearlier cause: %s", &trial, out.Violation, err, failed.why)
+		}
+	}
+}
+
 func TestSwarmAcceptsTheLastSeed(t *testing.T) {
 	s := Swarm{From: math.MaxUint64, To: math.MaxUint64, Hosts: 4, Workers: 1}
 	r, err := s.Run(t.Context())

@@ -23,7 +23,7 @@ const (
 
 // Departures checks what members know about the hosts that are down, whether they have seen these
 // depart or remember them. The caller asks for an agreement whenever the members have been in contact
-// for a while:
+// for a while. Members that have never met a peer take no part:
 //
 //   - All members list the same hosts, with the same status.
 //   - A host stays in the lists, with its tags, until it is pruned or expires. A prune of a running
@@ -38,6 +38,8 @@ const (
 //     during a partition.
 //   - It was forced to leave, and no running member has seen it depart. Only such a member tells
 //     those that have missed the forced leave.
+//   - It was pruned before the network became healthy, and some members list it as left. Digests do
+//     not cover left members, so a missed prune of one can last for a long time.
 //
 // A wrong clock is no excuse while any host keeps running. After a power cut of all hosts, only their
 // disks and clocks know the past:
@@ -54,6 +56,7 @@ type Departures struct {
 
 	hosts   []departureHost
 	running int
+	isCalm  bool // see SawCalm
 	// hadPowerCut reports that all hosts have been down since the last agreement, and isForgotten
 	// that none of them has brought that agreement back so far.
 	hadPowerCut, isForgotten bool
@@ -68,16 +71,17 @@ type departureHost struct {
 	clockMoved time.Duration // since it last took part in an agreement
 
 	// The other fields are reset when the host starts.
-	downAt      time.Duration
-	mayHaveLeft bool // it was ever asked or forced to leave
-	wasMissed   bool // a member that had joined did not list it when it went down
-	wasForced   bool // to leave, with or without a prune
-	isPruned    bool // since the last agreement
-	mayBePruned bool // it went down soon after a prune
-	standing    standing
-	tags        map[string]string // on which all members have agreed, or nil
-	listedAt    time.Duration     // the first agreement that listed it as departed, or 0
-	isPresumed  bool              // that agreement followed a power cut
+	downAt           time.Duration
+	mayHaveLeft      bool // it was ever asked or forced to leave
+	wasMissed        bool // a member that had joined did not list it when it went down
+	wasForced        bool // to leave, with or without a prune
+	wasPrunedInChaos bool // before SawCalm
+	isPruned         bool // since the last agreement
+	mayBePruned      bool // it went down soon after a prune
+	standing         standing
+	tags             map[string]string // on which all members have agreed, or nil
+	listedAt         time.Duration     // the first agreement that listed it as departed, or 0
+	isPresumed       bool              // that agreement followed a power cut
 	// isMisdated reports that a wrong clock may have changed its age, and added up to ageAdded.
 	isMisdated bool
 	ageAdded   time.Duration
@@ -119,7 +123,9 @@ func (c *Departures) See(s *Sight) error {
 	case SawCrash:
 		c.noteCrash(s.Host, s.At)
 	case SawForce:
-		c.hosts[s.Member].noteForce(s)
+		c.hosts[s.Member].noteForce(s, c.isCalm)
+	case SawCalm:
+		c.isCalm = true
 	case SawChanged:
 		if h.isWitness {
 			return c.checkWitness(s.Host, s.At)
@@ -145,12 +151,13 @@ func (c *Departures) noteStart(h *departureHost, hasSnapshot bool) {
 	}
 }
 
-func (h *departureHost) noteForce(s *Sight) {
+func (h *departureHost) noteForce(s *Sight, isCalm bool) {
 	h.wasForced = true
 	h.mayHaveLeft = true
 	if s.Prune {
 		h.isPruned = true
 		h.prunedAt = s.At
+		h.wasPrunedInChaos = h.wasPrunedInChaos || !isCalm
 	}
 }
 
@@ -235,9 +242,12 @@ func (c *Departures) mayExpire(h *departureHost, now time.Duration) bool {
 func (c *Departures) Agree(now time.Duration) error {
 	var viewers []int
 	for i := range c.hosts {
-		if c.cluster.Host(i).stays() {
+		if c.cluster.Host(i).stays() && c.hosts[i].hasJoined {
 			viewers = append(viewers, i)
 		}
+	}
+	if len(viewers) == 0 {
+		return nil
 	}
 	for host := range c.hosts {
 		if h := c.cluster.Host(host); h.Up || !h.Started {
@@ -301,7 +311,8 @@ func (c *Departures) hasRemoved(viewer, host int, now time.Duration) error {
 func (c *Departures) mayDiffer(viewers []int, host int, a, b eventbus.Status, now time.Duration) bool {
 	h := &c.hosts[host]
 	if a == eventbus.StatusNone || b == eventbus.StatusNone {
-		return h.wasMissed || (h.isMisdated && c.mayExpire(h, now))
+		hasLeft := a == eventbus.StatusLeft || b == eventbus.StatusLeft
+		return h.wasMissed || (h.wasPrunedInChaos && hasLeft) || (h.isMisdated && c.mayExpire(h, now))
 	}
 	sawItDepart := func(viewer int) bool {
 		return statusOf(find(c.cluster.Members(viewer), c.cluster.Host(host).Name)) == eventbus.StatusLeft

@@ -134,6 +134,11 @@ func TestMembersMustAgreeOnDepartures(t *testing.T) {
 		"old refuted prune": {
 			func(f *fleet) { f.force(true); f.agreeOn(alive); f.now += time.Hour; f.crash(hostX) }, none, none, lost,
 		},
+		"prune of a left member in chaos":   {func(f *fleet) { f.crash(hostX); f.force(true) }, none, left, ""},
+		"prune of a failed member in chaos": {func(f *fleet) { f.crash(hostX); f.force(true) }, none, failed, differ},
+		"prune on a healthy network": {
+			func(f *fleet) { f.see(Sight{Kind: SawCalm}); f.crash(hostX); f.force(true) }, none, left, differ,
+		},
 		"other status":                   {(*fleet).fail, left, failed, differ},
 		"missed force-leave":             {func(f *fleet) { f.fail(); f.force(false) }, left, failed, ""},
 		"force-leave that a member saw":  {func(f *fleet) { f.fail(); f.force(false); f.sawX = true }, left, failed, differ},

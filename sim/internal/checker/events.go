@@ -117,7 +117,7 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 		}
 	case SawCrash:
 		c.crashed[delivery{host: s.Host, run: s.Life}] = int64(s.At)
-		delete(c.since, s.Host)
+		c.noteCrash(s.Host)
 		if s.Stats != nil && c.calm > 0 {
 			c.lost[delivery{host: s.Host, run: s.Life}] = int(s.Stats.EventLost)
 		}
@@ -148,6 +148,21 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 		}
 	}
 	return nil
+}
+
+// noteCrash ends the run of a host. If that leaves a member alone, the host may have confirmed events
+// of that member without delivering them, so the sender cannot report these as unsent.
+func (c *ExactlyOnceEvents) noteCrash(host int) {
+	_, wasMember := c.since[host]
+	delete(c.since, host)
+	if !wasMember || len(c.since) != 1 {
+		return
+	}
+	for _, id := range c.order {
+		if _, isSurvivor := c.since[c.sent[id].host]; isSurvivor {
+			c.sent[id].arrived = true
+		}
+	}
 }
 
 // noteClock excuses the events of a host whose clock jumps because of forged times. They are then
