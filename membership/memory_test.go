@@ -201,6 +201,19 @@ func TestNewestSnapshotDecidesAfterAPowerCut(t *testing.T) {
 	}
 }
 
+// The old snapshot has the member as alive, so its host counts it as failed since the boot.
+func TestMemberThatExpiredDuringAPowerCutDoesNotReturn(t *testing.T) {
+	s := newSite(t, 4)
+	s.stop(s.hosts[0])
+	s.restart(s.hosts[1], s.hosts[2])
+	s.kill(s.hosts[3])
+	s.switchOff(s.hosts...)
+	s.run(2 * day)
+	delete(s.disks, s.hosts[1])
+	s.bootInOrder(0, 1, 2)
+	s.wantDeparted("after the power cut", "", s.hosts[:3]...)
+}
+
 func TestStartsWithoutPeersDoNotRenewASnapshot(t *testing.T) {
 	s := afterPowerCut(t)
 	for range 20 {
@@ -215,7 +228,8 @@ func TestStartsWithoutPeersDoNotRenewASnapshot(t *testing.T) {
 
 func TestWrongClockNeitherRevivesNorRemovesAMember(t *testing.T) {
 	testutil.Slow(t)
-	jumps := []time.Duration{-365 * day, -time.Hour - time.Minute, 2 * day}
+	// The second is that of a clock which has stood still while its host was off.
+	jumps := []time.Duration{-365 * day, -59 * time.Minute, 2 * day}
 	for _, order := range bootOrders {
 		for wrong := range 3 {
 			for _, jump := range jumps {

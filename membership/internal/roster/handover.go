@@ -243,7 +243,8 @@ func (t *Table) adopt(now int64, x *remembered) {
 			x.member.Tags = old.member.Tags
 			x.hasTags = old.hasTags
 		}
-		if old.isRecorded && !old.isPrivate && t.hasExpired(now, x) {
+		hasOwnTime := old.isRecorded && !old.isPresumed && !old.isPrivate
+		if hasOwnTime && t.hasExpired(now, x) {
 			// The peer has booted with a clock that is far ahead, unless the member has expired by
 			// the local snapshot, too.
 			x.since = old.since
