@@ -5,13 +5,16 @@
 //
 // # Model
 //
-//	port_NAME=PORT          the service is up
-//	down_NAME=PORT          replaces port_NAME while the check fails, and during any drain
-//	drain_NAME=REASON       an operator asks for a drain
-//	deploying_NAME=HANDLER  a run or a release has drained the service
-//	release_NAME=VERSION    the version that "serf release" has installed
-//	reverting_NAME=VERSION  the version that has failed, while the server reverts
-//	lists_NAME=FILE         a load balancer confirms the drains of releases for its list in FILE
+//	port_NAME=PORT           the service is up
+//	down_NAME=PORT           replaces port_NAME while the check fails, and during any drain
+//	drain_NAME=REASON        an operator asks for a drain
+//	deploying_NAME=HANDLER   a run or a release has drained the service
+//	release_NAME=VERSION     the version that "serf release" has installed
+//	installing_NAME=VERSION  the version that "serf release" is installing
+//	reverting_NAME=VERSION   the version that has failed, while the server reverts
+//	failed_NAME=VERSION      the last release has failed on this server
+//	undone_NAME=VERSION      the last release was installed on this server, and then undone
+//	lists_NAME=FILE          a load balancer confirms the drains of releases for its list in FILE
 //
 // Only a port makes a service, because users have tags such as down_reason=none. A port is a
 // decimal number up to 65535. NAME is not empty. Keys are case-sensitive, but package dns ignores
@@ -36,6 +39,10 @@ const (
 	versionPrefix = "release_"
 	revertPrefix  = "reverting_"
 	listsPrefix   = "lists_"
+
+	installPrefix = "installing_"
+	failedPrefix  = "failed_"
+	undonePrefix  = "undone_"
 )
 
 // These are the values of deploying_NAME during an install. A server that is held may pass its
@@ -66,6 +73,15 @@ func (n Name) VersionKey() string { return versionPrefix + string(n) }
 // RevertKey returns reverting_NAME.
 func (n Name) RevertKey() string { return revertPrefix + string(n) }
 
+// InstallKey returns installing_NAME.
+func (n Name) InstallKey() string { return installPrefix + string(n) }
+
+// FailedKey returns failed_NAME.
+func (n Name) FailedKey() string { return failedPrefix + string(n) }
+
+// UndoneKey returns undone_NAME.
+func (n Name) UndoneKey() string { return undonePrefix + string(n) }
+
 // ListsKey returns lists_NAME.
 func (n Name) ListsKey() string { return listsPrefix + string(n) }
 
@@ -91,6 +107,12 @@ func IsUnfinishedOutsideDeploy(t map[string]string, key string) bool {
 // IsOutKey reports whether key has the form down_NAME, drain_NAME or deploying_NAME.
 func IsOutKey(key string) bool {
 	return strings.HasPrefix(key, downPrefix) || strings.HasPrefix(key, drainPrefix) || strings.HasPrefix(key, deployPrefix)
+}
+
+// IsProgressKey reports whether key has the form installing_NAME, failed_NAME or undone_NAME.
+func IsProgressKey(key string) bool {
+	return strings.HasPrefix(key, installPrefix) || strings.HasPrefix(key, failedPrefix) ||
+		strings.HasPrefix(key, undonePrefix)
 }
 
 func cut(key, prefix string) (name string, ok bool) {
@@ -205,6 +227,21 @@ func (t Tags) Service(name string) Service {
 		s.Handler, s.InDeploy = t[n.DeployKey()]
 	}
 	return s
+}
+
+// Progress holds the versions in the tags installing_NAME, failed_NAME and undone_NAME.
+type Progress struct{ Installing, Failed, Undone string }
+
+// Progress returns how far the last release of a service has come on the member.
+func (t Tags) Progress(name string) Progress {
+	n := Name(name)
+	p := Progress{Installing: t[n.InstallKey()]}
+	// A server announces its version after any install, so failed_login=3 is a tag of the user.
+	if t[n.VersionKey()] != "" {
+		p.Failed = t[n.FailedKey()]
+		p.Undone = t[n.UndoneKey()]
+	}
+	return p
 }
 
 // Services returns the services that are up or out, sorted by name.
