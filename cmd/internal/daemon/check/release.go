@@ -67,8 +67,8 @@ func (s *Status) noteRelease(r releasing, isReturning bool) {
 	}
 }
 
-// addVersions adds the tags release_NAME and reverting_NAME to announced for each service. The
-// caller holds mu.
+// addVersions adds the tags that name a version, such as release_NAME, to announced for each
+// service. The caller holds mu.
 func (m *Monitor) addVersions(announced map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
 		key, version := servicetag.Name(name).VersionKey(), m.releases[name].Version
@@ -80,6 +80,11 @@ func (m *Monitor) addVersions(announced map[string]string) {
 	}
 	// These come last, so that they never take the room of a version.
 	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
-		m.addTag(announced, servicetag.Name(name).RevertKey(), m.releases[name].Reverting, "the web page does not show which version failed")
+		service := servicetag.Name(name)
+		r := m.releases[name]
+		m.addTag(announced, service.FailedKey(), r.Failed, "the web page does not show that the release failed")
+		m.addTag(announced, service.UndoneKey(), r.Undone, "the web page does not show that the release was undone")
+		m.addTag(announced, service.InstallKey(), r.Installing, "the web page does not show which version is being installed")
+		m.addTag(announced, service.RevertKey(), r.Reverting, "the web page does not show which version failed")
 	}
 }

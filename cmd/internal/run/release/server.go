@@ -34,6 +34,10 @@ type Announcement struct {
 	Version string // for the tag release_NAME; may be empty
 	// Reverting is the version that has failed, during its revert. It is for the tag reverting_NAME.
 	Reverting string
+	// Installing is the version of a command's install in progress, for the tag installing_NAME.
+	Installing string
+	// Failed and Undone are for the tags failed_NAME and undone_NAME. See Setback.
+	Failed, Undone string
 	// Drained announces the service as down. Afterwards it stays down until an attempt passes.
 	Drained bool
 	// Deploying explains a service that is down with the tag deploying_NAME.
@@ -383,6 +387,14 @@ func (s *Server) Announcement(now time.Time) Announcement {
 		if j.isReverting && s.state.Version == Unfinished {
 			a.Reverting = j.release.Version
 		}
+		if a.Deploying && !j.installsRecord() && j.phase != concluding {
+			a.Installing = j.release.Version
+		}
+	}
+	if setback := s.state.Setback; setback.IsUndone {
+		a.Undone = setback.Version
+	} else {
+		a.Failed = setback.Version
 	}
 	return a
 }

@@ -95,6 +95,7 @@ type job struct {
 	isMarked, wasDown bool
 	skipsRevert       bool
 	mayBeBusy         bool // the server is down, and is marked only because of Check.mayBeBusy
+	hadLapsed         bool // before an undo, the version that it replaces has been down
 
 	hasRun       bool          // a script has begun
 	hasRunRecord bool          // that script installs the record
@@ -165,7 +166,7 @@ func (s *Server) Start(now time.Time, r Release) *Result {
 
 // Undo is like Start, but installs the record if the server still has the release r.
 func (s *Server) Undo(now time.Time, r Release) *Result {
-	return s.begin(now, &job{kind: undoing, release: r})
+	return s.begin(now, &job{kind: undoing, release: r, hadLapsed: s.hasLapsed()})
 }
 
 func (s *Server) begin(now time.Time, j *job) *Result {
@@ -422,6 +423,7 @@ func (s *Server) fail(now time.Time, failure Result) {
 	j := s.job
 	s.lastError, s.failedVersion, s.failedCheck = j.target.Version+": "+failure.Detail, j.target.Version, failure.Outcome == Unhealthy
 	s.warn("failed to install %s", s.lastError)
+	s.state.noteFailure(j)
 	switch {
 	case j.isReverting:
 		j.result.Revert = failure.Outcome

@@ -94,7 +94,7 @@ func TestFirstReleaseHasNothingToRevertTo(t *testing.T) {
 	b.wantResult(Result{Outcome: Failed, Detail: "exit status 1; not reverted: no earlier release was committed"})
 	want(t, "the log", b.lines[2], Line{true, "did not revert: no earlier release was committed"})
 	b.run(sec)
-	want(t, "the file", b.file, State{Version: Unfinished, Uncommitted: Uncommitted{"v1"}})
+	want(t, "the file", b.file, State{Version: Unfinished, Uncommitted: Uncommitted{"v1"}, Setback: Setback{Version: "v1", Millis: 1}})
 	b.Undo(b.now, releaseOf(1))
 	b.wantResult(Result{Outcome: Skipped, Detail: "its last install is unfinished"})
 	want(t, "drained after a restart", newBench(t, b.file).shown.Drained, false)

@@ -76,6 +76,7 @@ func (s *Server) Notify(now time.Time, n Notice) {
 	if !n.IsValid(now) || !n.Outranks(s.state.Record.stamp()) {
 		return
 	}
+	s.state.endSetbackBefore(n.Stamp.Millis)
 	n.Signer = truncateSigner(n.Signer)
 	c, heard := &s.commands, claim{n, now.Add(-max(0, n.Age))}
 	// A command that was overtaken sends notices for a while, and its last one can overtake

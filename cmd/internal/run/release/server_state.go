@@ -28,12 +28,15 @@ type State struct {
 	LeaseDrain time.Duration
 	// CutOff counts the installs of the record in a row that the agent has not survived.
 	CutOff int
+	// Setback is the last release, if this server has not kept it. It is later than Record.
+	Setback Setback
 }
 
 // setRecord replaces the record by a later one.
 func (s *State) setRecord(r *Record) {
 	history := s.History()
 	s.Record, s.CutOff = r, 0
+	s.endSetbackBefore(r.Stamp.Millis + 1) // a release that is committed has not failed
 	s.Remember(history)
 	s.LacksHistory = s.LacksHistory && s.Earlier == Earlier{}
 }
@@ -70,6 +73,7 @@ func (s *Server) stateToStore() State {
 		state.beginScript(j)
 	}
 	state.Held = true
+	state.noteFailure(j)
 	if j.hasRunRecord || (j.phase == storing && j.installsRecord()) {
 		state.CutOff++
 	}
@@ -78,6 +82,7 @@ func (s *Server) stateToStore() State {
 
 // beginScript notes that the next script of j replaces the installed version.
 func (s *State) beginScript(j *job) {
+	s.noteReplacement(j)
 	s.Version, s.Installed, s.Leased, s.LeaseDrain = Unfinished, Stamp{}, false, 0
 	if !j.installsRecord() && j.release.Purpose != ForRollback && !s.wasWanted(j.release.Version) {
 		s.Uncommitted.add(j.release.Version)

@@ -46,10 +46,18 @@ type storedService struct {
 	CutOff     int            `json:"cut_off,omitempty"`
 	Earlier    []storedWanted `json:"earlier,omitzero"` // nil if the earlier versions are not known
 
-	Uncommitted []string `json:"uncommitted,omitempty"`
+	Uncommitted []string      `json:"uncommitted,omitempty"`
+	Setback     storedSetback `json:"setback,omitzero"`
 
 	// WasDown is only read. It ends the lease.
 	WasDown bool `json:"was_down,omitempty"`
+}
+
+// storedSetback is a release.Setback.
+type storedSetback struct {
+	Version  string `json:"version"`
+	Millis   int64  `json:"stamp"`
+	IsUndone bool   `json:"undone,omitempty"`
 }
 
 // storedWanted is a release.Wanted.
@@ -168,6 +176,7 @@ func encodeReleaseFile(node string, states map[string]release.State) []byte {
 		s := storedService{Version: state.Version, Held: state.Held, KeepsTurn: state.KeepsTurn}
 		s.Leased, s.LeaseDrain, s.CutOff = state.Leased, state.LeaseDrain.Milliseconds(), state.CutOff
 		s.Uncommitted = state.Uncommitted.Versions()
+		s.Setback = storedSetback(state.Setback)
 		if !state.LacksHistory {
 			s.Earlier = []storedWanted{}
 		}
@@ -238,6 +247,12 @@ func (s storedService) toState(service string) (release.State, error) {
 			return state, err
 		}
 		state.Uncommitted[i] = version
+	}
+	if s.Setback != (storedSetback{}) {
+		if err := release.CheckVersion(s.Setback.Version); err != nil {
+			return state, err
+		}
+		state.Setback = release.Setback(s.Setback)
 	}
 	var earlier []release.Wanted
 	for _, w := range s.Earlier {

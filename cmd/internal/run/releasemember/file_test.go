@@ -47,6 +47,7 @@ func TestReleaseFileKeepsLeasesAndHistory(t *testing.T) {
 	signed, _ := NewRecord(sshsigtest.NewKey())
 	state := release.State{Record: signed.ToRecord("alice"), Leased: true, LeaseDrain: time.Minute, CutOff: 2}
 	state.Uncommitted = release.Uncommitted{"v3", "v2"}
+	state.Setback = release.Setback{Version: "v3", Millis: state.Record.Stamp.Millis + 1, IsUndone: true}
 	state.Earlier[0] = release.Wanted{Version: "v0", Signer: "bob", Millis: state.Record.Stamp.Millis - 1, Released: 7}
 	_, states, err := decodeReleaseFile(encodeReleaseFile("web1", map[string]release.State{"http": state}))
 	testutil.Require(t, err)
