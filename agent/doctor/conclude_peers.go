@@ -62,6 +62,7 @@ func (c *conclusion) peers() {
 	if len(failed) > 0 {
 		c.addShared(failed, finding{id: "peer", result: Warn, text: "listed as failed, and not tested", remedy: "to test one: serf doctor NAME"}, 0)
 	}
+	c.privateMembers()
 	c.namedMember(healthy)
 	if untested := filter(healthy, func(p *peer) bool { return p.newFlow.sent == 0 }); len(untested) > 0 {
 		c.skip("udp", "%s: not tested whether a firewall allows only UDP replies", listMembers(untested))
@@ -79,6 +80,28 @@ func (c *conclusion) peers() {
 	case len(c.untested) > 0:
 		c.skip("peer", "%s not tested; to test one: serf doctor NAME", count(len(c.untested), "other member"))
 	}
+}
+
+// privateMembers reports the members that only the snapshot knows. With a doubtful view, checkView
+// names them.
+func (c *conclusion) privateMembers() {
+	private := filter(c.private, func(p *peer) bool { return !c.local.doubtful || c.isNamed(p) })
+	if len(private) == 0 {
+		return
+	}
+	check := Check{ID: "peer", Result: Warn,
+		Text: listMembers(private) + ": in this agent's snapshot, but not reached since the agent started; this blocks key rotation",
+		Remedy: "check that the host is up and connected, and start the agent there; " +
+			"if it is already running, one side may have missed a rotation: run serf doctor there, and " + comparePrimary + "; "}
+	if len(private) == 1 {
+		check.Remedy += "if the member is gone for good: " + forceLeave(private[0].name, nil)
+	} else {
+		check.Remedy += "serf info lists them as lost_names; remove only those that are gone for good: serf force-leave NAME"
+	}
+	if slices.ContainsFunc(private, c.isNamed) {
+		check.Result = Fail
+	}
+	c.addFor(private, check)
 }
 
 // hasOtherLabel reports whether this agent drops the packets of p because of their label, and the
@@ -127,6 +150,9 @@ func (c *conclusion) namedMember(healthy []*peer) {
 
 // history returns the last failure of a member as a further clause, or "".
 func (p *peer) history() string {
+	if p.absentFor > 0 {
+		return fmt.Sprintf("; %s has been absent for %v", quote(p.name), p.absentFor.Round(time.Second))
+	}
 	if p.failure.Cause == "" {
 		return ""
 	}
@@ -201,18 +227,33 @@ func (c *conclusion) absence(p *peer) finding {
 
 // forceLeave returns the command that removes a member with these tags.
 func forceLeave(name string, tags servicetag.Tags) string {
-	if name == "-v" || name == "--version" { // the program takes them for flags, even after --
-		return seeNames
-	}
-	argument := journal.ShellWord(name)
-	if strings.HasPrefix(name, "-") {
-		argument = "-- " + argument
-	}
 	if len(tags.Lists()) > 0 {
 		// Releases also wait for a load balancer that has left.
-		return "serf force-leave -prune " + argument
+		return prune(name)
 	}
-	return "serf force-leave " + argument
+	if isTakenForFlag(name) {
+		return seeNames
+	}
+	return "serf force-leave " + asArgument(name)
+}
+
+// prune returns the command that removes a member from all lists.
+func prune(name string) string {
+	if isTakenForFlag(name) {
+		return seeNames
+	}
+	return "serf force-leave -prune " + asArgument(name)
+}
+
+// isTakenForFlag reports whether the program takes name for a flag, even after --.
+func isTakenForFlag(name string) bool { return name == "-v" || name == "--version" }
+
+// asArgument returns name as the last argument of a command in a shell.
+func asArgument(name string) string {
+	if strings.HasPrefix(name, "-") {
+		return "-- " + journal.ShellWord(name)
+	}
+	return journal.ShellWord(name)
 }
 
 // unreachable describes the streams to a member or join address where no agent is known to run.

@@ -34,18 +34,20 @@ func (c *conclusion) joinAddresses() {
 		}
 	}
 	stranded := c.local.alone && usable == 0
+	var findings []seedFinding
 	for _, s := range c.seeds {
 		// A list for all hosts may contain this one.
 		isSuspect := own == len(c.seeds) || (s.isOwn() && s.isLoopbackName())
-		check := c.seedProblem(s, isSuspect && stranded && len(c.members)+len(c.untested) == 0)
-		if check.Result == Fail && !stranded {
-			check.Result = Warn
+		f := c.seedProblem(s, isSuspect && stranded && len(c.members)+len(c.untested) == 0)
+		if f.Result == Fail && !stranded {
+			f.Result = Warn
 		}
-		check.Address = s.text
-		if check.Result != "" {
-			c.checks = append(c.checks, check)
+		f.Address = s.text
+		if f.Result != "" {
+			findings = append(findings, f)
 		}
 	}
+	c.checks = append(c.checks, foldSeeds(findings)...)
 	switch {
 	case usable > 0 && !c.local.running:
 		c.ok("seeds", "%d of %d join addresses accept connections; whether agents are listening there was not tested", usable, len(c.seeds)-own)
@@ -56,6 +58,53 @@ func (c *conclusion) joinAddresses() {
 	}
 }
 
+// seedFinding is a finding about one join address.
+type seedFinding struct {
+	Check
+	// problem is the text without the address, if many addresses can have it. Otherwise it is empty.
+	problem string
+}
+
+// separateSeedsMax is the number of join addresses with one problem that keep their own texts.
+const separateSeedsMax = 3
+
+// foldSeeds gives one text to many join addresses with the same problem. If retry_join lists each
+// address that an autoscaler may use, their findings would otherwise bury all others.
+func foldSeeds(findings []seedFinding) []Check {
+	type kind struct {
+		result            Result
+		id, code, problem string
+	}
+	byKind := make(map[kind][]*Check)
+	checks := make([]Check, len(findings))
+	for i, f := range findings {
+		checks[i] = f.Check
+		if f.problem != "" {
+			k := kind{f.Result, f.ID, f.Code, f.problem}
+			byKind[k] = append(byKind[k], &checks[i])
+		}
+	}
+	for k, same := range byKind {
+		if len(same) <= separateSeedsMax {
+			continue
+		}
+		addrs := make([]string, len(same))
+		for i, check := range same {
+			addrs[i] = check.Address
+		}
+		text := fmt.Sprintf("%d join addresses (%s): %s", len(same), shorten(addrs), k.problem)
+		remedy := same[0].Remedy
+		if remedy != "" {
+			remedy = fmt.Sprintf("these steps use %s as an example; %s", addrs[0], remedy)
+		}
+		for _, check := range same {
+			check.Text = text
+			check.Remedy = remedy
+		}
+	}
+	return checks
+}
+
 // isOwn reports whether all addresses of s are those of this agent.
 func (s seed) isOwn() bool { return len(s.addrs) > 0 && s.others == 0 }
 
@@ -64,35 +113,44 @@ func (s seed) responds() bool {
 	return slices.ContainsFunc(s.peers, func(p *peer) bool { return p.stream.replied() || p.anyone.replied() })
 }
 
-// seedProblem returns the finding about a join address, or the zero Check.
-func (c *conclusion) seedProblem(s seed, needed bool) Check {
+// seedProblem returns the finding about a join address, or the zero value.
+func (c *conclusion) seedProblem(s seed, needed bool) seedFinding {
 	switch {
 	case s.skipped:
-		return Check{ID: "seeds", Result: Skip, Text: s.text + " is not run by this test"}
+		return seedFinding{Check: Check{ID: "seeds", Result: Skip, Text: s.text + " is not run by this test"}}
 	case s.slow && c.local.quick:
-		return Check{ID: "seeds", Result: Skip, Text: s.text + " was not tested: its lookup takes too long for a quick run"}
+		return s.untested(Skip, "", "its lookup takes too long for a quick run")
 	case (s.slow && strings.HasPrefix(s.text, "file:")) || errors.Is(s.err, diskwait.ErrHung):
-		return Check{ID: "seeds", Result: Warn, Remedy: "check that the volume holding that file is responding",
-			Text: fmt.Sprintf("%s was not tested: %v", s.text, diskwait.ErrHung)}
+		return s.untested(Warn, "check that the volume holding that file is responding", diskwait.ErrHung.Error())
 	case s.slow:
-		return Check{ID: "seeds", Result: Warn, Remedy: "check that each name server in /etc/resolv.conf responds",
-			Text: fmt.Sprintf("%s was not tested: its lookup takes more than %v, which delays joins", s.text, lookUpTimeout)}
+		return s.untested(Warn, "check that each name server in /etc/resolv.conf responds",
+			fmt.Sprintf("its lookup takes more than %v, which delays joins", lookUpTimeout))
 	case len(s.addrs) == 0:
 		return lookUpProblem(s)
 	case s.isOwn() && needed:
-		return s.isThisHost()
+		return seedFinding{Check: s.isThisHost()}
 	case s.responds():
-		return c.outsiders(s)
+		return seedFinding{Check: c.outsiders(s)}
 	}
 	// Members have their own findings.
 	tried := filter(s.peers, func(p *peer) bool { return p.name == "" && p.stream.best() != "" })
 	if len(tried) == 0 {
-		return Check{}
+		return seedFinding{}
 	}
 	return c.unusableSeed(s, slices.MinFunc(tried, func(a, b *peer) int { return rank(a.stream.best()) - rank(b.stream.best()) }))
 }
 
-func lookUpProblem(s seed) Check {
+// untested returns the finding for a join address that was not tested, for the reason why.
+func (s seed) untested(result Result, remedy, why string) seedFinding {
+	check := Check{ID: "seeds", Result: result, Text: s.text + " was not tested: " + why, Remedy: remedy}
+	return seedFinding{check, "not tested: " + why}
+}
+
+func lookUpProblem(s seed) seedFinding {
+	problem := ""
+	if e, ok := errors.AsType[*net.DNSError](s.err); ok {
+		problem = "the lookup failed: " + e.Err
+	}
 	check := Check{ID: "seeds", Result: Fail, Text: s.text + " has no addresses", Remedy: "fix the address, or its entry in DNS or /etc/hosts"}
 	if s.err != nil {
 		check.Text = s.err.Error()
@@ -104,7 +162,7 @@ func lookUpProblem(s seed) Check {
 	} else if errors.Is(s.err, nss.ErrUncertain) {
 		check.Remedy += "; check that each name server in /etc/resolv.conf responds"
 	}
-	return check
+	return seedFinding{check, problem}
 }
 
 // isThisHost returns the finding for a join address that leads to this host.
@@ -136,7 +194,7 @@ func (c *conclusion) outsiders(s seed) Check {
 }
 
 // unusableSeed explains why no agent responds at a join address.
-func (c *conclusion) unusableSeed(s seed, p *peer) Check {
+func (c *conclusion) unusableSeed(s seed, p *peer) seedFinding {
 	name, f := s.text, c.unreachable(p)
 	if name != p.addr.String() {
 		name += fmt.Sprintf(" (%v)", p.addr)
@@ -146,7 +204,7 @@ func (c *conclusion) unusableSeed(s seed, p *peer) Check {
 	case p.stream.mismatch():
 		f = c.mismatch(p)
 	case p.stream.best() == diag.Refused && s.isLoopbackName():
-		return s.isThisHost()
+		return seedFinding{Check: s.isThisHost()}
 	case port != agent.DefaultPort && port == c.local.bind.Port() && !hasPort:
 		f.remedy = fmt.Sprintf("a join address without a port uses this agent's port, %d: if the other agent uses the default port, add :%d; %s",
 			port, agent.DefaultPort, f.remedy)
@@ -160,7 +218,8 @@ func (c *conclusion) unusableSeed(s seed, p *peer) Check {
 	if f.id != "key" {
 		f.id = "seeds"
 	}
-	return Check{ID: f.id, Code: f.code, Result: Fail, Text: name + ": " + f.text, Remedy: f.remedy}
+	check := Check{ID: f.id, Code: f.code, Result: Fail, Text: name + ": " + f.text, Remedy: f.remedy}
+	return seedFinding{check, f.text}
 }
 
 // cause returns the innermost error, without the addresses that a net.OpError adds.

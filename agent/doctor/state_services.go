@@ -25,19 +25,24 @@ const (
 
 // checkServices reports what the tags of the members, and their changes, show about services.
 func (r *run) checkServices() {
-	members := r.Agent.View().Members
+	members := r.Agent.View().Known()
+	r.checkWholeServices(verdict.Services(members))
 	r.checkServicesOf(members, affectedOf(members))
 }
 
-// affectedOf returns the members with a service that is out, or whose install is unfinished.
+// affectedOf returns the members with a service that is out, or whose last release has not
+// succeeded.
 func affectedOf(members []*agent.Member) []*agent.Member {
 	return slices.DeleteFunc(slices.Clone(members), verdict.IsPlain)
 }
 
 func (r *run) checkServicesOf(members, affected []*agent.Member) {
 	isAbsent := func(m *agent.Member) bool { return m.Status != agent.StatusAlive }
-	alive, affected := slices.DeleteFunc(slices.Clone(members), isAbsent), slices.DeleteFunc(slices.Clone(affected), isAbsent)
-	for _, m := range alive {
+	affected = slices.DeleteFunc(slices.Clone(affected), isAbsent)
+	for _, m := range members {
+		if isAbsent(m) {
+			continue
+		}
 		if m.Name == r.options.Member {
 			r.checkNamedServices(m)
 		}
@@ -47,7 +52,6 @@ func (r *run) checkServicesOf(members, affected []*agent.Member) {
 	}
 	r.checkRunDrains(affected)
 	r.checkInstalls(affected)
-	r.checkMaintenance(alive, affected)
 	r.checkUnfinished(affected)
 }
 
@@ -58,7 +62,10 @@ func (r *run) checkUnfinished(alive []*agent.Member) {
 		for _, s := range servicesOf(m) {
 			since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).VersionKey())
 			isOverdue := r.started.Sub(since) > unfinishedMax && (!since.IsZero() || !s.InDeploy)
-			if s.Version == servicetag.Unfinished && isOverdue && s.State != servicetag.Drained && m.Name != r.Agent.Name() {
+			// A long -healthy-for is a release in progress. An older agent does not announce that.
+			isInstalling := servicetag.Tags(m.Tags).Progress(s.Name).Installing != ""
+			isStuck := s.Version == servicetag.Unfinished && isOverdue && !isInstalling
+			if isStuck && s.State != servicetag.Drained && m.Name != r.Agent.Name() {
 				r.report(Check{ID: "release", Result: Warn, Member: m.Name, Address: m.Addr.String(),
 					Text:   fmt.Sprintf("%s: the last install of %s has not succeeded: it either failed or is still waiting out a long -healthy-for", quote(m.Name), quote(s.Name)),
 					Remedy: fmt.Sprintf("run serf doctor on %s; see the manual: reference/release.md#a-server-is-behind", inRemedy(m))})
@@ -175,28 +182,5 @@ func (r *run) checkInstalls(alive []*agent.Member) {
 		members := byService[service]
 		r.reportFor(Warn, fmt.Sprintf("check whether the script is hung on %s; see the manual: reference/release.md#common-situations", inRemedy(members[0])),
 			fmt.Sprintf("%s: a release has kept %s drained for more than %v", memberNames(members), quote(service), runDrainMax), members...)
-	}
-}
-
-// checkMaintenance reports services that no member offers, because of maintenance. A member that
-// a run has drained returns by itself.
-func (r *run) checkMaintenance(alive, affected []*agent.Member) {
-	drained := make(map[string][]*agent.Member)
-	for _, m := range affected {
-		for _, s := range servicesOf(m) {
-			if s.State == servicetag.Drained {
-				drained[s.Name] = append(drained[s.Name], m)
-			}
-		}
-	}
-	for _, service := range slices.Sorted(maps.Keys(drained)) {
-		offers := func(t servicetag.Tags) bool {
-			state := t.State(service)
-			return state == servicetag.Up || state == servicetag.Deploying
-		}
-		if members := drained[service]; !hasAlive(alive, offers) {
-			r.reportFor(Warn, "serf members shows the reason for each drain; see the manual: checks.md#draining-a-service",
-				fmt.Sprintf("no alive member offers %s: it is drained on %s", quote(service), memberNames(members)), members...)
-		}
 	}
 }

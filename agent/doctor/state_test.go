@@ -258,10 +258,11 @@ func TestServiceThatNoMemberOffersIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agents, quick := start(t, 3, new(atomic.Value)), Options{Quick: true}
 		announce(t, maintained, agents[:2]...)
-		for _, tags := range []string{offered, deploying} {
-			announce(t, tags, agents[2])
-			wantFindings(t, agents[0], quick, "service", "")
-		}
+		announce(t, offered, agents[2])
+		wantFindings(t, agents[0], quick, "service", "")
+		announce(t, deploying, agents[2])
+		wantFindings(t, agents[0], quick, "service",
+			"warn service: no alive member offers http: it is being deployed on n3, and drained on n1, n2 => .*")
 		announce(t, maintained, agents[2])
 		wantFindings(t, agents[0], quick, "service", "warn service: no alive member offers http: it is drained on n1, n2, n3 => .*")
 		announce(t, "role=db", agents[:2]...)
@@ -272,9 +273,9 @@ func TestServiceThatNoMemberOffersIsReported(t *testing.T) {
 func TestDrainOfARunIsReportedOnlyIfItIsLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agents, quick := start(t, 2, new(atomic.Value)), Options{Quick: true}
-		announce(t, deploying, agents...)
-		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "ok service: n2: http is drained by a run of deploy, started .* ago => ")
 		announce(t, offered+" deploying_http=mine", agents[0])
+		announce(t, deploying, agents[1])
+		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "ok service: n2: http is drained by a run of deploy, started .* ago => ")
 		<-time.After(runDrainMax)
 		for _, a := range agents {
 			wantFindings(t, a, quick, "service", "warn service: n2: a run of deploy has kept the services drained for more than 5m0s => .*")
@@ -287,6 +288,7 @@ func TestDrainOfARunIsReportedOnlyIfItIsLong(t *testing.T) {
 func TestInstallOfAReleaseIsReportedOnlyIfItIsLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agents, quick := start(t, 2, new(atomic.Value)), Options{Quick: true}
+		announce(t, offered, agents[0])
 		announce(t, "down_http=80 deploying_http=release release_http=unfinished", agents[1])
 		wantFindings(t, agents[0], quick, "service", "")
 		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "ok service: n2: http is drained by a release, started .* ago => ")

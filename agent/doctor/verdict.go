@@ -23,6 +23,7 @@ type verdictCache struct {
 	// These depend only on view, and need the tags of all members, so they outlast expires.
 	ofView   verdict.Verdict
 	affected []*agent.Member
+	services []verdict.Service
 }
 
 // Verdict reports whether all is well with the members, services and releases. It is not ok if a
@@ -44,10 +45,17 @@ func (d *Doctor) localConcerns() (list []verdict.Concern) {
 	if d.cfg.LocalFindings == nil {
 		return nil
 	}
-	for _, c := range d.concerns(d.cfg.LocalFindings()) {
-		c.Text = quote(c.Member) + ": serf doctor warns about " + cmp.Or(localSubjects[c.ID], "it")
-		if !slices.Contains(list, c) {
-			list = append(list, c)
+	for _, check := range d.cfg.LocalFindings() {
+		summary := "serf doctor warns about " + cmp.Or(localSubjects[check.ID], "it")
+		if check.ID == "values" && check.Code == "stale" {
+			// Its handlers and templates may use the address of a database that was replaced.
+			summary = "its values may be outdated"
+		}
+		for _, c := range d.concerns([]Check{check}) {
+			c.Text = quote(c.Member) + ": " + summary
+			if !slices.Contains(list, c) {
+				list = append(list, c)
+			}
 		}
 	}
 	return list
@@ -58,27 +66,42 @@ func (d *Doctor) membersVerdict() verdict.Verdict {
 	c := &d.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	view, now := d.cfg.Agent.RatedView(), time.Now()
+	view := d.cfg.Agent.RatedView()
+	now := time.Now()
 	isSameView := view.View == c.view.View && view.Quality == c.view.Quality
 	if isSameView && (c.expires.IsZero() || now.Before(c.expires)) {
 		return c.verdict
 	}
 	if !isSameView {
-		c.view, c.ofView, c.affected = view, verdict.Of(view), affectedOf(view.Members)
+		c.view = view
+		c.ofView = verdict.Of(view)
+		c.affected = affectedOf(view.Known())
+		c.services = verdict.Services(view.Known())
 	}
 	var checks []Check
 	r := &run{Config: d.cfg, started: now, access: d.cfg.Agent.ForDoctor(), collected: &checks}
-	r.checkServicesOf(view.Members, c.affected)
+	r.checkWholeServices(c.services) // first, because the verdict quotes the first concern
+	r.checkServicesOf(view.Known(), c.affected)
 	r.checkBalancers()
-	checks = append(checks, r.returnedMembers(view.Members)...)
+	checks = append(checks, privateFindings(view)...)
+	checks = append(checks, r.returnedMembers(view.Known())...)
 	if d.cfg.MemberFindings != nil {
 		checks = append(checks, d.cfg.MemberFindings(c.affected)...)
 	}
-	c.expires, c.verdict = time.Time{}, c.ofView.With(d.concerns(checks))
+	c.verdict = c.ofView.With(d.concerns(checks))
+	c.expires = time.Time{}
 	if len(checks) > 0 || len(c.affected) > 0 {
 		c.expires = now.Add(verdictAgeMax)
 	}
 	return c.verdict
+}
+
+// privateFindings returns the findings about members that only this agent's snapshot names.
+func privateFindings(view agent.RatedView) []Check {
+	c := conclusion{evidence: &evidence{private: privatePeers(view.View)}}
+	c.local.doubtful = view.Quality != agent.ViewJoined
+	c.privateMembers()
+	return c.checks
 }
 
 // returnedMembers returns the findings about alive members that have failed before. A member in a

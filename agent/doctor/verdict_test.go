@@ -23,6 +23,9 @@ var siteTags = []map[string]string{
 	{"down_http": "80", "deploying_http": "release", "release_http": "unfinished"},
 	{"port_http": "80", "release_http": "unfinished"},
 	{"lists_http": "/etc/nginx/servers"},
+	{"port_http": "80", "release_http": "unfinished", "installing_http": "v2"},
+	{"port_http": "80", "release_http": "v1", "failed_http": "v2"},
+	{"port_http": "80", "release_http": "v1", "undone_http": "v2"},
 }
 
 // changeSite makes one random change to the members of w. Member 0 has no service, and keeps running.
@@ -39,9 +42,17 @@ func changeSite(t *testing.T, w *agenttest.World, rng *rand.Rand, isDown []bool)
 		testutil.Require(t, w.Agents[i].Leave(t.Context()))
 		w.Crash(i)
 		isDown[i] = true
-	case choice == 2 && !slices.Contains(isDown, true):
+	case choice == 2 && !isDown[1] && !isDown[2]:
 		w.Crash(0)
 		w.Start(0)
+	case choice == 4 && rng.IntN(2) == 0: // all servers are shut down
+		for j := 1; j < len(isDown); j++ {
+			if !isDown[j] {
+				testutil.Require(t, w.Agents[j].Leave(t.Context()))
+				w.Crash(j)
+				isDown[j] = true
+			}
+		}
 	case choice == 3:
 		w.Pass(6 * time.Minute)
 	default:
@@ -55,9 +66,30 @@ func changeSite(t *testing.T, w *agenttest.World, rng *rand.Rand, isDown []bool)
 	w.Pass(30 * time.Second)
 }
 
+// troubleOf returns why a user would not call these members well, or "". It shares no code with the
+// verdict.
+func troubleOf(members []*agent.Member) string {
+	hasServer, isOffered := false, false
+	for _, m := range members {
+		isAlive := m.Status == agent.StatusAlive
+		hasServer = hasServer || m.Tags["port_http"]+m.Tags["down_http"] != ""
+		isOffered = isOffered || (isAlive && m.Tags["port_http"] != "")
+		switch {
+		case m.Status == agent.StatusFailed:
+			return "a failed member"
+		case isAlive && m.Tags["failed_http"]+m.Tags["undone_http"] != "":
+			return "a failed release"
+		}
+	}
+	if hasServer && !isOffered {
+		return "no server"
+	}
+	return ""
+}
+
 func TestVerdictIsNotOKWhileDoctorWarns(t *testing.T) {
 	results := make(map[string]int)
-	for seed := range uint64(4) {
+	for seed := range uint64(8) {
 		snapshot := filepath.Join(t.TempDir(), "snapshot")
 		synctest.Test(t, func(t *testing.T) {
 			w := agenttest.Cluster(t, 4, func(i int, c *agent.Config) {
@@ -73,6 +105,17 @@ func TestVerdictIsNotOKWhileDoctorWarns(t *testing.T) {
 				}
 				v := d.Verdict()
 				results[v.Result]++
+				// A peer has not restarted, so it knows what member 0 may have forgotten.
+				for i, witness := range w.Agents {
+					if isDown[i] {
+						continue
+					}
+					trouble := troubleOf(witness.View().Known())
+					results[trouble]++
+					if trouble != "" && v.Result == verdict.OK {
+						t.Errorf("seed %d, step %d: the verdict is %q, but n%d knows of %s", seed, step, v.Text, i, trouble)
+					}
+				}
 				checks, err := d.Start(t.Context(), Options{Quick: true})
 				testutil.Require(t, err)
 				var warnings []string
@@ -90,8 +133,10 @@ func TestVerdictIsNotOKWhileDoctorWarns(t *testing.T) {
 			}
 		})
 	}
-	if results[verdict.OK] == 0 || results[verdict.Warn] == 0 || results[verdict.Bad] == 0 {
-		t.Errorf("got the results %v, want some of each", results)
+	for _, kind := range []string{verdict.OK, verdict.Warn, verdict.Bad, "a failed member", "a failed release", "no server"} {
+		if results[kind] == 0 {
+			t.Errorf("got the results %v, want some of the kind %q", results, kind)
+		}
 	}
 }
 
@@ -99,6 +144,7 @@ func TestVerdictNoticesAHungDeployWithoutAChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, passes := agenttest.Cluster(t, 2), 0
 		d := New(Config{Agent: w.Agents[0], MemberFindings: func([]*agent.Member) []Check { passes++; return nil }})
+		testutil.Require(t, w.Agents[0].SetTags(t.Context(), siteTags[0]))
 		w.Pass(time.Minute)
 		d.Verdict()
 		w.Pass(time.Minute)
@@ -124,11 +170,21 @@ func TestVerdictDoesNotQuoteLocalFindings(t *testing.T) {
 	})
 }
 
+func TestVerdictSaysThatValuesAreStale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := agenttest.Cluster(t, 2)
+		findings := []Check{{ID: "values", Code: "stale", Result: Warn, Text: "it cannot fetch those of n1"}}
+		v := New(Config{Agent: w.Agents[0], LocalFindings: func() []Check { return findings }}).Verdict()
+		testutil.Want(t, "text", v.Text, "Needs attention: n0: its values may be outdated")
+	})
+}
+
 // A server returns to service before -healthy-for, and gets its version only afterwards.
 func TestOnlyALastingUnfinishedInstallIsAConcern(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := agenttest.Cluster(t, 2)
 		d, installed, installing, serving := New(Config{Agent: w.Agents[0]}), siteTags[0], siteTags[3], siteTags[4]
+		testutil.Require(t, w.Agents[0].SetTags(t.Context(), installed))
 		for i, step := range []struct {
 			tags map[string]string
 			wait time.Duration
@@ -137,6 +193,7 @@ func TestOnlyALastingUnfinishedInstallIsAConcern(t *testing.T) {
 			{installing, time.Minute, verdict.OK}, {serving, 10 * time.Second, verdict.OK}, {installed, time.Minute, verdict.OK},
 			{installing, time.Minute, verdict.OK}, {serving, 10 * time.Second, verdict.OK}, {serving, 10 * time.Second, verdict.Warn},
 			{installing, 10 * time.Second, verdict.Warn}, {installed, 10 * time.Second, verdict.OK},
+			{siteTags[6], 10 * time.Minute, verdict.OK}, // a long -healthy-for
 		} {
 			testutil.Require(t, w.Agents[1].SetTags(t.Context(), step.tags))
 			w.Pass(step.wait)

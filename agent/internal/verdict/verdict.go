@@ -3,6 +3,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -49,9 +50,15 @@ func (v Verdict) With(concerns []Concern) Verdict {
 		return v
 	}
 	if v.Result == OK {
-		v.Result, v.Text = Warn, "Needs attention: "+concerns[0].Text
-		if others := slices.DeleteFunc(slices.Clone(concerns), func(c Concern) bool { return c.Text == concerns[0].Text }); len(others) > 0 {
-			v.Text += " (and " + number(len(others)) + " more)"
+		v.Result = Warn
+		v.Text = "Needs attention: " + concerns[0].Text
+		// Members that share a warning have one concern each, but the page lists the warning once.
+		texts := make(map[string]bool)
+		for _, c := range concerns {
+			texts[c.Text] = true
+		}
+		if len(texts) > 1 {
+			v.Text += " (and " + number(len(texts)-1) + " more)"
 		}
 	}
 	room := min(len(concerns), concernsMax-len(v.Concerns))
@@ -72,11 +79,14 @@ func Of(view agent.RatedView) Verdict {
 		return Verdict{Result: Bad, Text: "This agent has lost contact with its cluster."}
 	}
 	c := count(view.Known())
+	services := Services(view.Known())
 	all := fmt.Sprintf("All %s members are alive", number(c.total))
 	if c.total == 2 {
 		all = "Both members are alive"
 	}
 	down := c.down.describe(servicetag.Down)
+	// A run deploys too, but only a release has a version.
+	deploying := cmp.Or(describeReleases(services), c.deploying.describe(servicetag.Deploying))
 	switch {
 	case len(c.failed) > 0:
 		verb := "have"
@@ -89,26 +99,29 @@ func Of(view agent.RatedView) Verdict {
 		}
 		return Verdict{Result: Bad, Text: text, Failed: len(c.failed)}
 	case c.total <= 1:
-		return Verdict{Result: Warn, Text: "This agent is the only member of the cluster."}
+		// Suppose that this is the load balancer, and that all its servers were shut down.
+		text := "This agent is the only member of the cluster." + describeAbandoned(services)
+		return Verdict{Result: Warn, Text: text}
 	case down != "":
 		v := Verdict{Result: Warn, Text: all + ", but " + down + "."}
 		for service := range c.down.services {
-			if !isUp(view.Members, service) {
+			if !isUp(view.Known(), service) {
 				v.Result = Bad
 			}
 		}
 		return v
-	case len(c.deploying.members) > 0:
-		return Verdict{Result: OK, Text: all + ", and " + c.deploying.describe(servicetag.Deploying) + "."}
+	case deploying != "":
+		return Verdict{Result: OK, Text: all + ", and " + deploying + "."}
 	}
 	return Verdict{Result: OK, Text: all + "."}
 }
 
-// IsPlain reports that m has no tag of a service that is out, drained or without a version. It is
-// much faster than listing the services, and true for nearly all members of a large cluster.
+// IsPlain reports that m has no tag of a service that is out or drained, or whose last release has
+// not succeeded. It is much faster than listing the services, and true for nearly all members of a
+// large cluster.
 func IsPlain(m *agent.Member) bool {
 	for key, value := range m.Tags {
-		if servicetag.IsOutKey(key) || value == servicetag.Unfinished {
+		if servicetag.IsOutKey(key) || servicetag.IsProgressKey(key) || value == servicetag.Unfinished {
 			return false
 		}
 	}
