@@ -112,7 +112,7 @@ func TestSearchFindsWhatThePageShows(t *testing.T) {
 
 func TestBackClosesTheDialog(t *testing.T) {
 	ctx := openPage(t, serve(t, newFake(cluster(3)...)), 390, 844)
-	waitForText(ctx, t, "tbody", "host0002")
+	waitForText(ctx, t, "#members tbody", "host0002")
 	for _, closing := range []string{"document.querySelector('#close').click()", "history.back()"} {
 		evaluate[any](ctx, t, "document.querySelector('tbody [data-member=host0002]').click()")
 		waitFor(ctx, t, "the dialog", "document.querySelector('#member').open")

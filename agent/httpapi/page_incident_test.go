@@ -59,7 +59,7 @@ func TestPageExplainsAnIncident(t *testing.T) {
 	members[1] = newMember("host0002", eventbus.StatusAlive, "role", "web", "version", "1.4.3", "a", "1", "b", "2", "c", "3")
 	f.set(members...)
 	waitForText(ctx, t, "#events", "10.0.0.2:7946 → 10.0.0.1:7946", "and 3 more")
-	waitForText(ctx, t, "tbody", "a=1b=2c=3role=webversion=1.4.3")
+	waitForText(ctx, t, "#members tbody", "a=1b=2c=3role=webversion=1.4.3")
 	evaluate[any](ctx, t, "document.querySelector('tbody [data-member=host0002]').click()")
 	waitForText(ctx, t, "#member[open] #member-history", "version: 1.4.2 → 1.4.3", "+a=1", "−dc=west")
 

@@ -68,7 +68,7 @@ func TestBrowsersShowNoCheckMarkInABadState(t *testing.T) {
 	drained, up := map[string]string{"down_http": "80", "drain_http": "disk"}, map[string]string{"port_http": "80"}
 	tag(web1, drained)
 	tag(web2, drained)
-	want("Needs attention: no alive member offers http", "! serf !", "!web1")
+	want("Needs attention: no alive member offers http", "! serf !", "!web1, web2no alive member offers http")
 	shoot(tab, t, "all-drained")
 
 	tag(web1, map[string]string{"port_http": "80", "release_http": "unfinished"})

@@ -1,11 +1,11 @@
 // This module reads services from the tags of members, and counts their servers.
 
-import { count, format, h, name, othersRow, shorten, updateList } from './view.js';
+import { count, format, h, memberButton, name, nameList, othersRow, shorten, updateList } from './view.js';
 
 const servicesMax = 12;
 const releasesMax = 4; // of one service
 
-export const tagPrefixes = ['port_', 'down_', 'drain_', 'deploying_'];
+export const tagPrefixes = ['port_', 'down_', 'drain_', 'deploying_', 'installing_'];
 
 const isPort = (value = '') => /^\d+$/.test(value) && Number(value) <= 65535;
 
@@ -45,6 +45,17 @@ export const outageLook = (s) => serverLooks[s.state];
 
 const unfinished = 'unfinished'; // the version during an install, and after one that has failed
 
+// progress returns the versions that a server is installing, on which it has failed, and that it has
+// given up in an undo. A server has a version after any install, so failed_login=3 is a user's tag.
+function progress({ tags }, service) {
+  const hasVersion = Boolean(tags[`release_${service}`]);
+  return {
+    installing: tags[`installing_${service}`],
+    failed: hasVersion && tags[`failed_${service}`],
+    undone: hasVersion && tags[`undone_${service}`],
+  };
+}
+
 // installOutcome returns the look and text for an event's member whose install has ended, or null.
 // It must see the events in order: earlier keeps the versions from before the installs in progress.
 export function installOutcome(m, earlier) {
@@ -62,7 +73,8 @@ export function installOutcome(m, earlier) {
     } else if (after && after !== before) {
       const old = before === unfinished ? earlier.get(key) : before;
       earlier.delete(key);
-      if (old === after) return { service, look: 'warn', text: `reverted to ${service} ${after}` };
+      const { failed, undone } = progress(m, service);
+      if (old === after || failed || undone) return { service, look: 'warn', text: `reverted to ${service} ${after}` };
       return { service, look: false, text: `installed ${service} ${after}${old ? `, replacing ${old}` : ''}` };
     }
   }
@@ -78,22 +90,62 @@ export function downSince(before, after, time) {
 
 const serverLooks = { up: 'ok', down: 'warn', failed: 'bad', deploying: 'busy', drained: 'gone' };
 
-// countServers returns for each service how many of its servers are in each state of serverLooks,
-// and how many of the alive ones have each value of the tag release_NAME, or else release.
+// A tally has the number of servers in each state of serverLooks, and their total.
+const newTally = () => ({
+  total: 0, up: 0, down: 0, failed: 0, deploying: 0, drained: 0,
+  left: 0, // not part of the total
+  releases: new Map(), // numbers of alive servers by the tag release_NAME, or else release
+  progress: { installing: new Map(), failed: new Map(), undone: new Map() }, // their names by version
+});
+
+// countServers returns a tally for each service.
 export function countServers(members) {
   const servers = new Map();
   for (const m of members) {
     for (const { service, state } of services(m)) {
-      if (!servers.has(service)) servers.set(service, { total: 0, up: 0, down: 0, failed: 0, deploying: 0, drained: 0, releases: new Map() });
-      const n = servers.get(service);
-      n.total++;
-      n[m.status === 'failed' ? 'failed' : state]++;
-      const release = m.tags[`release_${service}`] || m.tags.release || '';
-      if (m.status === 'alive') n.releases.set(release, (n.releases.get(release) ?? 0) + 1);
+      if (!servers.has(service)) servers.set(service, newTally());
+      addServer(servers.get(service), m, service, state);
     }
   }
   return servers;
 }
+
+function addServer(tally, m, service, state) {
+  if (m.status === 'left' || m.status === 'leaving') {
+    tally.left++;
+    return;
+  }
+  tally.total++;
+  if (m.status === 'failed') {
+    tally.failed++;
+    return;
+  }
+  tally[state]++;
+  const release = m.tags[`release_${service}`] || m.tags.release || '';
+  tally.releases.set(release, (tally.releases.get(release) ?? 0) + 1);
+  for (const [step, version] of Object.entries(progress(m, service))) {
+    if (!version) continue;
+    const names = tally.progress[step];
+    if (!names.has(version)) names.set(version, []);
+    names.get(version).push(m.name);
+  }
+}
+
+// progressLines returns what to say about the releases that are in progress or have failed.
+function progressLines({ progress: { installing, failed, undone }, releases, total }) {
+  const lines = [];
+  for (const [version, names] of installing) {
+    const done = `; ${format(releases.get(version) ?? 0)} of ${format(total)} done`;
+    lines.push({ look: 'busy', version, verb: 'is being installed', names, end: done });
+  }
+  for (const [version, names] of failed) lines.push({ look: 'bad', version, verb: 'failed', names });
+  for (const [version, names] of undone)
+    if (!failed.has(version)) lines.push({ look: 'warn', version, verb: 'was undone', names });
+  return lines.slice(0, releasesMax);
+}
+
+const buildProgress = ({ look, version, verb, names, end }) =>
+  h('p', { class: look }, name(shorten(version, 40)), ` ${verb} on `, nameList(names, memberButton), end);
 
 // releaseTexts returns pairs such as "v2" and " on 3", the most common release first. It returns none
 // if no server has the tag.
@@ -110,33 +162,49 @@ function buildReleases(texts) {
   return texts.length > 0 && h('p', { class: 'muted' }, texts.length > 1 ? 'releases: ' : 'release: ', parts);
 }
 
+function buildNumbers(n, states) {
+  // Servers that have left are routine with autoscaling, and matter only if no other remains.
+  if (!n.total) return h('span', null, h('span', { class: 'bad' }, 'no server'), `, ${format(n.left)} left the cluster`);
+  return h(
+    'span',
+    null,
+    h('span', { class: !n.up && 'bad' }, `${format(n.up)} of ${format(n.total)} up`),
+    states.filter((s) => s !== 'up').map((s) => [', ', h('span', { class: serverLooks[s] }, `${format(n[s])} ${s}`)]),
+  );
+}
+
+function serviceRow([service, n]) {
+  const states = Object.keys(serverLooks).filter((s) => n[s]);
+  const releases = releaseTexts(n.releases);
+  const lines = progressLines(n);
+  const build = () =>
+    h(
+      'li',
+      null,
+      name(shorten(service, 60)),
+      h(
+        'span',
+        { class: 'bar', 'aria-hidden': 'true' },
+        states.map((s) => h('i', { class: serverLooks[s], width: `${(100 * n[s]) / n.total}%` })),
+      ),
+      buildNumbers(n, states),
+      buildReleases(releases),
+      lines.map(buildProgress),
+    );
+  const numbers = Object.keys(serverLooks).map((s) => n[s]);
+  return { key: service, version: [...numbers, n.left, JSON.stringify([releases, lines])], build };
+}
+
+const shareUp = (n) => (n.total ? n.up / n.total : 0);
+
+// byUrgency puts the services with a problem first, because the list omits the last ones.
+const byUrgency = ([x, a], [y, b]) =>
+  shareUp(a) - shareUp(b) || progressLines(b).length - progressLines(a).length || (x < y ? -1 : 1);
+
 export function drawServices({ servers }) {
   const $ = (id) => document.getElementById(id);
   $('services').hidden = !servers.size;
-  const sorted = [...servers].toSorted(([x, a], [y, b]) => a.up / a.total - b.up / b.total || (x < y ? -1 : 1));
-  const rows = sorted.slice(0, servicesMax).map(([service, n]) => ({
-    key: service,
-    version: [...Object.keys(serverLooks).map((s) => n[s]), JSON.stringify(releaseTexts(n.releases))],
-    build: () => {
-      const states = Object.keys(serverLooks).filter((s) => n[s]);
-      return h(
-        'li',
-        null,
-        name(shorten(service, 60)),
-        h(
-          'span',
-          { class: 'bar', 'aria-hidden': 'true' },
-          states.map((s) => h('i', { class: serverLooks[s], width: `${(100 * n[s]) / n.total}%` })),
-        ),
-        h(
-          'span',
-          null,
-          h('span', { class: !n.up && 'bad' }, `${format(n.up)} of ${format(n.total)} up`),
-          states.filter((s) => s !== 'up').map((s) => [', ', h('span', { class: serverLooks[s] }, `${format(n[s])} ${s}`)]),
-        ),
-        buildReleases(releaseTexts(n.releases)),
-      );
-    },
-  }));
+  const sorted = [...servers].toSorted(byUrgency);
+  const rows = sorted.slice(0, servicesMax).map(serviceRow);
   updateList($('service-list'), [...rows, ...othersRow(servers.size - servicesMax)]);
 }

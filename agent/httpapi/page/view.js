@@ -23,11 +23,25 @@ const days = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' }
 export function clock(time) {
   const date = new Date(time),
     text = times.format(date);
-  return date.toDateString() === new Date().toDateString() ? text : `${days.format(date)} ${text}`;
+  return date.toDateString() === new Date(agentTime()).toDateString() ? text : `${days.format(date)} ${text}`;
 }
 
+// The agent dates everything by its own clock. If the browser's clock were ten minutes behind, each
+// failure would otherwise seem to have just happened.
+let agentAhead = 0;
+const latencyMax = 2000; // a smaller difference may be the time that a message has taken
+
+// noteAgentTime takes the time of a message that has just arrived.
+export function noteAgentTime(time) {
+  const difference = time - Date.now();
+  if (!Number.isNaN(difference)) agentAhead = Math.abs(difference) > latencyMax ? difference : 0;
+}
+
+// agentTime converts a time of the browser's clock, by default the present.
+export const agentTime = (time = Date.now()) => time + agentAhead;
+
 export function duration(since) {
-  const seconds = Math.max(0, (Date.now() - since) / 1000);
+  const seconds = Math.max(0, (agentTime() - since) / 1000);
   if (seconds < 120) return `${Math.floor(seconds)} s`;
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
   if (seconds < 172800) return `${Math.floor(seconds / 3600)} h`;
@@ -58,10 +72,13 @@ export const sentence = (text) => text && `${text[0].toUpperCase()}${text.slice(
 
 export const shorten = (text, length) => (text.length > length ? `${text.slice(0, length)}…` : text);
 
+// memberButton returns a button that opens the dialog of a member.
+export const memberButton = (text) => h('button', { class: 'link', 'data-member': text, 'aria-haspopup': 'dialog' }, name(text));
+
 // nameList returns elements for up to four names, or for three and the number of the others.
-export function nameList(names) {
+export function nameList(names, build = (text) => name(shorten(text, 60))) {
   const shown = names.slice(0, names.length === 4 ? 4 : 3);
-  const parts = shown.flatMap((n, i) => [i ? ', ' : '', name(shorten(n, 60))]);
+  const parts = shown.flatMap((n, i) => [i ? ', ' : '', build(n)]);
   return names.length > shown.length ? [...parts, ` and ${format(names.length - shown.length)} more`] : parts;
 }
 

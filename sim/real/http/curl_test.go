@@ -129,6 +129,7 @@ var exchanges = []exchange{
 	{"GET /counters.js", "/counters.js", nil, "packets_dropped"},
 	{"GET /services.js", "/services.js", nil, "drained"},
 	{"GET /member.js", "/member.js", nil, "serf doctor"},
+	{"GET /values.js", "/values.js", nil, "drawValues"},
 	{"GET /view.js", "/view.js", nil, "updateList"},
 	{"GET /cluster.js", "/cluster.js", nil, "v1/stream"},
 	{"GET /openapi.json", "/openapi.json", nil, "3.1.0"},
