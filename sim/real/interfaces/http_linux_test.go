@@ -14,7 +14,7 @@ func httpCalls() []call {
 	var calls []call
 	for _, name := range []string{
 		"GET /", "GET /page.css", "GET /page.js", "GET /cluster.js", "GET /member.js", "GET /counters.js",
-		"GET /services.js", "GET /view.js", "GET /openapi.json", "GET /livez", "GET /readyz", "GET /metrics",
+		"GET /services.js", "GET /values.js", "GET /view.js", "GET /openapi.json", "GET /livez", "GET /readyz", "GET /metrics",
 		"GET /v1/members", "GET /v1/members?tag=role=web", "GET /v1/members?name=real",
 		"GET /v1/members?near=real&limit=5", "GET /v1/members?limit=5", "GET /v1/members/real",
 		"GET /v1/rtt?to={probed}", "GET /v1/targets?service=http", "GET /v1/verdict", "GET /v1/info",
