@@ -85,6 +85,7 @@ func BenchmarkInterfaceReads(b *testing.B) {
 		timedRead("Encryption", (*Agent).Encryption), timedRead("Keyring", (*Agent).Keyring),
 		timedRead("WrongKey", (*Agent).WrongKey), timedRead("NameConflicts", (*Agent).NameConflicts),
 		timedRead("ReachedLimits", (*Agent).ReachedLimits), timedRead("RecentEvents", (*Agent).RecentEvents),
+		timedRead("RecentChanges", (*Agent).RecentChanges),
 		timedRead("Coordinate", func(a *Agent) Coordinate { c, _ := a.Coordinate("local"); return c }),
 		timedRead("LastFailure", func(a *Agent) Failure { f, _ := a.LastFailure(standin.Name(0)); return f }),
 		timed("Changed", func(ctx context.Context, a *Agent) error { return errorIn(a.Changed(ctx, &View{})) }),

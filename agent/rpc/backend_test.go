@@ -39,6 +39,8 @@ func (f *fakeBackend) ViewStats() map[string]map[string]string { return f.stats 
 
 func (f *fakeBackend) RecentEvents() []agent.RecentEvent { return nil }
 
+func (f *fakeBackend) RecentChanges() []agent.RecentChange { return nil }
+
 func (f *fakeBackend) RatedView() agent.RatedView {
 	return agent.RatedView{View: &agent.View{Members: f.members}}
 }

@@ -35,8 +35,8 @@ func (s *state) draw(window size, now time.Time) []line {
 	var lines []line
 	if text := s.doubt(now); text != "" {
 		lines = append(lines, line{{text, alarm}})
-	} else if v := s.verdict; v.result != "" && v.result != "ok" {
-		lines = append(lines, line{{display.Printable(v.text), verdictStyles[v.result]}})
+	} else if s.showsVerdict() {
+		lines = append(lines, line{{display.Printable(s.verdict.text), verdictStyles[s.verdict.result]}})
 	}
 	lines = append(lines, s.header(window.width))
 	free := window.height - len(lines)
@@ -57,6 +57,14 @@ func (s *state) draw(window size, now time.Time) []line {
 		lines[i] = lines[i].cut(window.width)
 	}
 	return lines
+}
+
+// showsVerdict reports whether the verdict says more than the header does.
+func (s *state) showsVerdict() bool {
+	if s.verdict.result == "ok" {
+		return s.census().hasInstall // the verdict then names the version
+	}
+	return s.verdict.result != ""
 }
 
 var verdictStyles = map[string]style{"warn": yellow, "bad": red}
@@ -139,6 +147,7 @@ type census struct {
 	// needAttention has the members that are not alive or have a service that is down, the most
 	// urgent condition and the latest change first.
 	needAttention []*member
+	hasInstall    bool // a release is in progress on one of the members
 }
 
 // census reads the members only after a change, because there may be thousands.
@@ -152,6 +161,7 @@ func (s *state) census() *census {
 			continue
 		}
 		c.count[m.Status]++
+		c.hasInstall = c.hasInstall || isInstalling(m.Member)
 		state := condition(m.Member)
 		if state != m.Status {
 			c.count[state]++

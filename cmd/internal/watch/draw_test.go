@@ -44,6 +44,16 @@ func TestViewShowsTheVerdictOfTheAgent(t *testing.T) {
 	}
 }
 
+func TestViewNamesTheReleaseInProgress(t *testing.T) {
+	const text = "Both members are alive, and http v2 is being released: 0 of 1 server has it."
+	s := newState()
+	web := newMember("web1", "alive", "port_http=80,installing_http=v2")
+	s.update(snapshot{at: now, members: []rpc.Member{web}, verdict: verdict{"ok", text}})
+	if got := s.draw(size{80, 10}, now)[0].text(); got != text {
+		t.Errorf("the first line is %q, want %q", got, text)
+	}
+}
+
 // incident is a cluster in which two members have failed.
 func incident() *state {
 	s := newState(newMember("web1", "alive", ""), newMember("web2", "alive", ""), newMember("db1", "alive", "role=db"),

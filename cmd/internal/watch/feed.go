@@ -173,8 +173,8 @@ func waitAfter(took, interval time.Duration) time.Duration {
 	return max(interval, min(loadFactor*took, loadWaitMax))
 }
 
-// followLog sends the changes before the start, which the log of the agent contains.
-func (f *feed) followLog(ctx context.Context, client *rpc.Client) {
+// loadHistory sends the changes before the start.
+func (f *feed) loadHistory(ctx context.Context, client *rpc.Client) {
 	defer f.guard()
 	readHistory(ctx, client, f.Options, func(list []record) {
 		f.send(ctx, func(s *state) { s.remember(list) })

@@ -35,6 +35,13 @@ func outages(m rpc.Member) (list []outage) {
 	return list
 }
 
+// isInstalling reports whether a release is in progress on m.
+func isInstalling(m rpc.Member) bool {
+	tags := servicetag.Tags(m.Tags)
+	hasInstall := func(service string) bool { return tags.Progress(service).Installing != "" }
+	return m.Status == "alive" && slices.ContainsFunc(tags.Names(), hasInstall)
+}
+
 // text returns "http drained: disk", "http deploying", or the name of the service followed by verb.
 func (o outage) text(verb string) string {
 	if o.state != "down" {

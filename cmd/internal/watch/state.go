@@ -64,6 +64,9 @@ func (n *snapshot) member(m rpc.Member, since time.Time) member {
 	if f, known := n.failures[m.Name]; known && m.Status == "failed" {
 		return member{Member: m, since: f.Time.Round(time.Second), failure: &f}
 	}
+	if !m.AbsentSince.IsZero() {
+		since = m.AbsentSince // it departed before the agent started
+	}
 	return member{Member: m, since: since}
 }
 
@@ -216,7 +219,7 @@ func (s *state) add(r record) {
 	}
 }
 
-// remember replaces the changes before the start, which the log of the agent contains.
+// remember replaces the changes before the start.
 func (s *state) remember(history []record) {
 	s.history, s.counted, s.latest = nil, nil, nil
 	for _, r := range history {
@@ -228,7 +231,7 @@ func (s *state) remember(history []record) {
 			r.text = display.Printable(f.String()) // the log has whole seconds
 		}
 		s.history = append(s.history, r)
-		// The log does not have tags, so a service has been down at least since the last update.
+		// The history does not have tags, so a service has been down at least since the last update.
 		isOut := len(outages(m.Member)) > 0
 		explainsCondition := r.kind == statusKinds[m.Status] || (isOut && r.kind == "member-update")
 		if known && m.since.Before(r.at) && explainsCondition {
@@ -259,7 +262,7 @@ func (s *state) latestChanges() []change {
 	return s.latest
 }
 
-// repeats reports whether r is also in s.changes. The log has whole seconds, so that the changes in
+// repeats reports whether r is also in s.changes. A log has whole seconds, so that the changes in
 // the second of the start may belong to either side.
 func (s *state) repeats(r record) bool {
 	return s.started.Sub(r.at) < time.Second && slices.ContainsFunc(s.changes, func(c change) bool {

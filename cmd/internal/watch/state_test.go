@@ -232,6 +232,14 @@ func TestFailuresAreShownWithTheirCause(t *testing.T) {
 	}
 }
 
+func TestRememberedMemberHasTheAgeOfItsDeparture(t *testing.T) {
+	web := newMember("web", "failed", "")
+	web.AbsentSince = now.Add(-3 * time.Hour)
+	if got := newState(web).draw(size{80, 10}, now)[1].text(); !strings.Contains(got, "  3h") {
+		t.Errorf("got %q, want the age 3h", got)
+	}
+}
+
 func TestChangesOfServicesAreSentences(t *testing.T) {
 	s := newState(newMember("web", "alive", "port_http=80,port_db=1"))
 	for i, c := range [][2]string{

@@ -61,7 +61,7 @@ func (v *view) start(ctx context.Context, history bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	if history {
-		running.Go(func() { v.feed.followLog(ctx, v.first.client) })
+		running.Go(func() { v.feed.loadHistory(ctx, v.first.client) })
 	}
 	running.Go(func() { v.feed.run(ctx, v.first) })
 	return func() {
