@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 
 	"serf/eventbus"
@@ -148,7 +149,7 @@ func (s *Sight) String() string {
 	case SawConflictLost:
 		return head + "gives up its name"
 	case SawFault:
-		return fmt.Sprintf("%12.6fs fault: %s", s.At.Seconds(), s.Fault.describe())
+		return fmt.Sprintf("%12.6fs fault: %s", s.At.Seconds(), s.Fault.describe(strconv.Itoa))
 	}
 	return head + "?"
 }

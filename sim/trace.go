@@ -135,7 +135,7 @@ func (t *tracer) event(s *Sight, what string, hosts ...int) {
 		c.Hosts = append(c.Hosts, t.world.Name(i))
 	}
 	if s.Kind == SawFault {
-		c.Fault, c.For = s.Fault.describe(), s.Fault.impairment().Seconds()
+		c.Fault, c.For = s.Fault.describe(t.world.Name), s.Fault.impairment().Seconds()
 	}
 	t.emit(&c)
 }

@@ -29,6 +29,15 @@ func TestTracePageShowsWhatHasHappened(t *testing.T) {
 		e.click();
 		return [...document.querySelectorAll(".truth i")].map((i) => i.title.split(",")[0]) + ": " + document.querySelector("#summary").textContent;
 	}).join("\n")`
+	const faultList = `document.querySelector("#injected").innerText`
+	const useKeyboard = `{
+		const press = (key) => document.activeElement.dispatchEvent(new KeyboardEvent("keydown", {key, bubbles: true}));
+		document.querySelector("#list li[tabindex='0']").focus();
+		press("ArrowDown");
+		press("Enter");
+		const second = document.querySelector("#list").children[1];
+		String(document.activeElement === second && second.textContent.startsWith(document.querySelector("#clock").textContent));
+	}`
 	for _, tt := range []struct {
 		faults, scenario, script string
 		want                     []string
@@ -39,11 +48,16 @@ func TestTracePageShowsWhatHasHappened(t *testing.T) {
 		{"", "partition", selectFaults, []string{"hit by partition,running", "has the fault partition."}},
 		{"crash at=5s for=10s", "faults", selectFaults, []string{"running,down,running", " is down."}},
 		{"leave at=5s for=10s", "faults", selectFaults, []string{"running,leaving,down", " is leaving."}},
+		{"crash at=5s for=10s", "faults", faultList, []string{"5.000 s to 15.000 s"}},
+		{"loss at=5s for=10s zone=0 to-zone=1", "-zones=2 faults", faultList, []string{"to hosts [n0000"}},
+		{"", "power-off", faultList, []string{" crash n0000"}},
+		{"freeze at=5s for=12s", "faults", useKeyboard, []string{"true"}},
 		{"", "idle", `document.querySelector("#scale").textContent + document.querySelector("#summary").textContent`,
 			[]string{"0.00 s7.50 s15.00 s22.50 s30.00 s", "4 show it as alive"}},
 	} {
 		path := filepath.Join(t.TempDir(), "trace.html")
-		if status, _, errs := call(t, t.Context(), "run", "-nodes=5", "-for=30s", "-faults="+tt.faults, "-trace", path, tt.scenario); status != 0 {
+		args := append([]string{"run", "-nodes=5", "-for=30s", "-faults=" + tt.faults, "-trace", path}, strings.Fields(tt.scenario)...)
+		if status, _, errs := call(t, t.Context(), args...); status != 0 {
 			t.Fatalf("status %d: %s", status, errs)
 		}
 		testutil.Require(t, chromedp.Do(browser, chromedp.Navigate("file://"+path)))
@@ -54,5 +68,17 @@ func TestTracePageShowsWhatHasHappened(t *testing.T) {
 				t.Errorf("%s %s: got %q, want %q in it", tt.scenario, tt.faults, got, want)
 			}
 		}
+	}
+
+	path := filepath.Join(t.TempDir(), "long.html")
+	if status, _, errs := call(t, t.Context(), "run", "-nodes=300", "-for=30s", "-faults=crash for=1m", "-trace", path, "faults"); status != 0 {
+		t.Fatalf("status %d: %s", status, errs)
+	}
+	testutil.Require(t, chromedp.Do(browser, chromedp.Navigate("file://"+path)))
+	got, err := chromedp.Run(browser, chromedp.Evaluate[string](
+		`document.querySelectorAll("#list .state-failed").length + " failures. " + document.querySelector("#listNote").textContent`))
+	testutil.Require(t, err)
+	if !strings.HasPrefix(got, "299 failures.") || !strings.Contains(got, "These are 500 of the ") {
+		t.Errorf("a list that is too long: got %q, want all 299 failures and a note", got)
 	}
 }

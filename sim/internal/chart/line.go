@@ -33,10 +33,19 @@ func (c *Chart) HTML() string {
 	if c.hasLegend() {
 		c.legend(&b)
 	}
-	note(&b, c.Note)
+	note(&b, c.fullNote())
 	c.table(&b)
 	b.WriteString("</figure>\n")
 	return b.String()
+}
+
+// fullNote returns the note, followed by the meaning of the intervals if the chart draws any.
+func (c *Chart) fullNote() string {
+	hasInterval := func(s Series) bool { return slices.ContainsFunc(s.Points, Point.estimate) }
+	if !slices.ContainsFunc(c.Series, hasInterval) {
+		return c.Note
+	}
+	return strings.TrimSpace(c.Note + " Bars and bands show 95 % intervals.")
 }
 
 // hasLegend reports whether the chart needs a legend.

@@ -133,13 +133,18 @@ func (f *Figure) change(a *Figure) []string {
 	if f.Bounded() {
 		columns[1] = signed(f.Low) + " to " + signed(f.High)
 	}
-	switch percent := math.Round(100 * f.Value / a.Value); {
-	case a.Value == 0:
-		// The figure a is 0, so there is no percentage, and the column stays empty.
-	case percent == 0:
-		columns[2] = "0 %"
-	default:
-		columns[2] = fmt.Sprintf("%+.0f %%", percent)
-	}
+	columns[2] = f.shareOf(a)
 	return columns
+}
+
+// shareOf returns the difference f as a percentage of the figure a, or "" if a is 0.
+func (f *Figure) shareOf(a *Figure) string {
+	if a.Value == 0 {
+		return ""
+	}
+	percent := math.Round(100 * f.Value / a.Value)
+	if percent == 0 {
+		return "0 %"
+	}
+	return fmt.Sprintf("%+.0f %%", percent)
 }

@@ -52,7 +52,7 @@ func writeGroup(b *strings.Builder, group []*Report, heading string) {
 	fmt.Fprintf(b, "<%s>%s</%[1]s>\n", heading, html.EscapeString(first.Title))
 	writeHeads(b, group)
 	for _, r := range group {
-		for _, t := range r.Tables {
+		for _, t := range joinParts(r.Tables) {
 			b.WriteString("<h3>" + html.EscapeString(t.Title) + "</h3>\n" + chart.Table(t.Head, t.Rows))
 		}
 	}
@@ -69,6 +69,27 @@ func writeGroup(b *strings.Builder, group []*Report, heading string) {
 	writeCharts(b, "Distributions", distributionCharts(shown))
 	writeCharts(b, "Charts", mergedCharts(shown))
 	writeBands(b, shown)
+}
+
+// joinParts returns tables with the parts of each wide table side by side. Only a terminal needs
+// the parts, because a page can scroll.
+func joinParts(tables []Table) (joined []Table) {
+	for _, t := range tables {
+		if t.Whole == "" {
+			joined = append(joined, t)
+			continue
+		}
+		if len(joined) == 0 || joined[len(joined)-1].Title != t.Whole {
+			joined = append(joined, Table{Title: t.Whole, Head: t.Head, Rows: slices.Clone(t.Rows)})
+			continue
+		}
+		whole := &joined[len(joined)-1]
+		whole.Head = slices.Concat(whole.Head, t.Head[t.Repeated:])
+		for i, row := range t.Rows {
+			whole.Rows[i] = slices.Concat(whole.Rows[i], row[t.Repeated:])
+		}
+	}
+	return joined
 }
 
 // headsMax is the maximum number of settings shown expanded at the top of the page.
@@ -163,6 +184,9 @@ func figures(group []*Report) string {
 		}
 		cells = append(cells, line)
 	}
+	if isComparison(group) {
+		cells = append(cells, changeCells(group[0], group[2], func(name string) int { return columns[place{name, 0}] }, len(head)))
+	}
 	cells[0] = head
 	for i := range cells { // later reports may have more columns
 		cells[i] = append(cells[i], make([]string, len(head)-len(cells[i]))...)
@@ -171,6 +195,20 @@ func figures(group []*Report) string {
 		cells = transpose(cells)
 	}
 	return chart.Table(cells[0], cells[1:])
+}
+
+// changeCells returns the line of figures with each difference as a share of its figure in a. at
+// returns the place of a figure among the n cells.
+func changeCells(a, difference *Report, at func(name string) int, n int) []string {
+	line := make([]string, n)
+	line[0] = "change"
+	for i := range a.Figures {
+		f := &a.Figures[i]
+		if k := difference.counterpart(a, i); k >= 0 && difference.Figures[k].Measured() {
+			line[at(f.Name)] = difference.Figures[k].shareOf(f)
+		}
+	}
+	return line
 }
 
 func transpose(cells [][]string) [][]string {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -74,5 +75,24 @@ func TestVariantsAreComparedInAChartPerLine(t *testing.T) {
 	}
 	if charts := mergedCharts([]*Report{report("")}); len(charts) != 1 || charts[0].Series[1].Name != "in streams" {
 		t.Errorf("alone: %+v", charts)
+	}
+}
+
+func TestPageHasTheChangesOfAComparison(t *testing.T) {
+	a := &Report{Name: "x", Figures: []Figure{{Name: "time", Value: 2}}}
+	b := &Report{Name: "x", Figures: []Figure{{Name: "time", Value: 3}}}
+	if got := figures(Compare(a, b, "loss")); !strings.Contains(got, "change") || !strings.Contains(got, "+50") {
+		t.Errorf("got %s, want a change of +50 %%", got)
+	}
+}
+
+func TestPageJoinsThePartsOfATable(t *testing.T) {
+	part := func(name, value string) Table {
+		return Table{Title: name, Whole: "all", Repeated: 1, Head: []string{"nodes", name}, Rows: [][]string{{"5", value}}}
+	}
+	other := Table{Title: "other"}
+	want := []Table{{Title: "all", Head: []string{"nodes", "a", "b"}, Rows: [][]string{{"5", "1", "2"}}}, other}
+	if got := joinParts([]Table{part("a", "1"), part("b", "2"), other}); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

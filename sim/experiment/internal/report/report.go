@@ -41,6 +41,10 @@ type Table struct {
 	Title string     `json:"title"`
 	Head  []string   `json:"head"`
 	Rows  [][]string `json:"rows"`
+	// Whole is set if the table is a part of a wider one, and is the title of that. Consecutive parts
+	// have the same rows, and their first Repeated columns are equal.
+	Whole    string `json:"-"`
+	Repeated int    `json:"-"`
 }
 
 // Report is the result of a scenario or study. It contains plain data that can be printed, stored
