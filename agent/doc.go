@@ -111,7 +111,8 @@
 //   - [Agent.CheckHealth], [Agent.Metrics] and [Agent.EachErrorCounter] show how the agent is
 //     running.
 //   - [Agent.WrongKey], [Agent.NameConflicts] and [Agent.ReachedLimits] show recent trouble.
-//   - [Agent.Encryption], [Agent.Recovered] and [Agent.RecentEvents] show parts of its state.
+//   - [Agent.Encryption], [Agent.Recovered], [Agent.RecentEvents] and [Agent.RecentChanges] show
+//     parts of its state.
 //   - [Agent.TestPath] and [Query.TestReturnPath] test the network between members.
 //
 // # Tests

@@ -60,11 +60,15 @@ func (s *Sweep) tables(found []*summary) (tables []report.Table, notes []string)
 	}
 	parts := slices.Collect(slices.Chunk(columns, tableFigures))
 	for i, part := range parts {
-		title := "Figures by combination, with their 95 % intervals"
+		const whole = "Figures by combination, with their 95 % intervals"
+		title := whole
 		if len(parts) > 1 {
 			title += fmt.Sprintf(" (%d of %d)", i+1, len(parts))
 		}
-		tables = append(tables, s.table(title, rows, part))
+		t := s.table(title, rows, part)
+		t.Whole = whole
+		t.Repeated = len(t.Head) - len(part)
+		tables = append(tables, t)
 	}
 	if len(equal.Rows) > 0 {
 		tables = append(tables, equal)
