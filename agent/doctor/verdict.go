@@ -47,7 +47,7 @@ func (d *Doctor) localConcerns() (list []verdict.Concern) {
 	}
 	for _, check := range d.cfg.LocalFindings() {
 		summary := "serf doctor warns about " + cmp.Or(localSubjects[check.ID], "it")
-		if check.ID == "values" && check.Code == "stale" {
+		if check.Code == "values-stale" {
 			// Its handlers and templates may use the address of a database that was replaced.
 			summary = "its values may be outdated"
 		}

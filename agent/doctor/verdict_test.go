@@ -173,7 +173,7 @@ func TestVerdictDoesNotQuoteLocalFindings(t *testing.T) {
 func TestVerdictSaysThatValuesAreStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := agenttest.Cluster(t, 2)
-		findings := []Check{{ID: "values", Code: "stale", Result: Warn, Text: "it cannot fetch those of n1"}}
+		findings := []Check{{ID: "values", Code: "values-stale", Result: Warn, Text: "it cannot fetch those of n1"}}
 		v := New(Config{Agent: w.Agents[0], LocalFindings: func() []Check { return findings }}).Verdict()
 		testutil.Want(t, "text", v.Text, "Needs attention: n0: its values may be outdated")
 	})
