@@ -44,8 +44,8 @@ func valueChecks(s values.Status) (checks []doctor.Check) {
 			"the values file was found damaged at startup, and was saved as %s", journal.QuoteUnprintable(s.Damaged))
 	}
 	if s.Stale != "" {
-		add(doctor.Warn, "allow TCP between the members",
-			"the values on this agent may be outdated, because %s", s.Stale)
+		checks = append(checks, doctor.Check{ID: "values", Code: "values-stale", Result: doctor.Warn,
+			Text: "the values on this agent may be outdated, because " + s.Stale, Remedy: "allow TCP between the members"})
 	}
 	if s.Moved != "" {
 		// The remedy must not be a command: -import would bring the values of staging to
