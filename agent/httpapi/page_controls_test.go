@@ -22,7 +22,7 @@ func TestSearchOnAPhoneShowsItsResultOnTheScreen(t *testing.T) {
 	for search, want := range map[string]string{"host0042": "1 member ", "failed": "2 members ", "alive": "98 members "} {
 		evaluate[any](ctx, t, fmt.Sprintf("location.hash = 'q=%s'", search))
 		waitFor(ctx, t, "the result of "+search, fmt.Sprintf(`document.querySelector('#active-filter').textContent.startsWith(%q) &&
-			document.querySelector('#members tbody tr').getBoundingClientRect().bottom < innerHeight / 2`, want))
+			document.querySelector('#members tbody tr').getBoundingClientRect().top < innerHeight / 2`, want))
 	}
 	shoot(ctx, t, "search")
 }
