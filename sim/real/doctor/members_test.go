@@ -28,10 +28,10 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.cured(a)
 		},
 		"only-in-the-snapshot": func(w *world) {
-			seed := w.start(1)[0]
+			// One of our agents would take the member from the snapshot, and list it as failed.
+			w.Start(1, process.Theirs)
 			a := w.start(1, "-snapshot="+w.file("alive: gone "+w.network.NewHost().Addr+":7946\n"))[0]
 			w.AwaitAgreement()
-			w.diagnose(seed)
 			w.match(w.examine(a, "-quick", "gone"), "^fail peer: gone: in this agent's snapshot")
 			w.paste(a, w.part(w.diagnose(a, "^warn peer: gone: in this agent's snapshot.* => .*missed a rotation"), "serf force-leave .*"))
 			w.cured(a)
