@@ -81,7 +81,7 @@ func newBenchSeed(b *testing.B, alive, departed int) *Cluster {
 func BenchmarkJoin(b *testing.B) {
 	for _, size := range []struct{ alive, departed int }{{100, 0}, {1000, 0}, {100, 5000}} {
 		seed := newBenchSeed(b, size.alive, size.departed)
-		now := start.Add(time.Hour)
+		now := start
 		request := swim.AppendState(nil, startJoin(b, newBenchCluster(b, 3), now, benchAddr(1)).State)
 		exchange := uint64(1)
 		reply := func() []byte {
