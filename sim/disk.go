@@ -22,7 +22,8 @@ type disk struct {
 	keys    [][]byte        // nil: never stored
 	values  valuetable.Table
 
-	// modified is the file's modification time, and bufferedAt is since. Both are by the host's clock.
+	// modified is the file's modification time, and bufferedAt is since. Both are by the host's
+	// clock.
 	modified, bufferedAt time.Time
 }
 
@@ -72,7 +73,8 @@ func (d *disk) open() *snapshot.Recovered {
 func (h *host) openSnapshot() *snapshot.Recovered {
 	r := h.disk.open()
 	knownAt := cmp.Or(r, new(snapshot.Recovered)).Date(h.disk.modified)
-	h.disk.append(h.world.clock.now, h.now(), snapshot.Record{Kind: snapshot.RecordNode, Name: h.name})
+	node := snapshot.Record{Kind: snapshot.RecordNode, Name: h.name}
+	h.disk.append(h.world.clock.now, h.now(), node)
 	h.disk.append(h.world.clock.now, h.now(), knownAt)
 	return r
 }

@@ -12,18 +12,21 @@ import (
 // saveTime is the time that a disk needs for the shared values. A crash within it loses the change.
 const saveTime = int64(50 * time.Millisecond)
 
-// SetValues changes shared values on host i. An empty text deletes a name. Unlike an agent, the host
-// does not contact any member before or after the change, which thus spreads only by gossip.
+// SetValues changes shared values on host i. An empty text deletes a name. Unlike an agent, the
+// host does not contact any member before or after the change, which thus spreads only by gossip.
 func (w *World) SetValues(i int, texts map[string]string) error {
 	w.hasValues = true
 	h := &w.hosts[i]
 	return h.command(func(c *membership.Cluster, now time.Time) error {
 		var rejected error
-		stopped := c.WithValues(now, func(k *membership.ValueKeeper) { rejected = k.Write(now, texts, "") })
+		stopped := c.WithValues(now, func(k *membership.ValueKeeper) {
+			rejected = k.Write(now, texts, "")
+		})
 		if err := errors.Join(stopped, rejected); err != nil {
 			return err
 		}
-		w.see(Sight{Kind: SawWrite, Host: i, Life: h.lives, Texts: texts, Values: &c.Values().Table})
+		table := &c.Values().Table
+		w.see(Sight{Kind: SawWrite, Host: i, Life: h.lives, Texts: texts, Values: table})
 		return nil
 	})
 }
@@ -58,7 +61,9 @@ func (h *host) loadValues() {
 	h.world.see(Sight{Kind: SawValues, Host: h.index, Life: h.lives, Values: &saved})
 	now := h.now()
 	// A member that has just started has not stopped.
-	_ = h.cluster.WithValues(now, func(k *membership.ValueKeeper) { k.Set(now, k.Replica().With(saved)) })
+	_ = h.cluster.WithValues(now, func(k *membership.ValueKeeper) {
+		k.Set(now, k.Replica().With(saved))
+	})
 }
 
 // noteValues reports and saves the shared values if the last input has changed them. Like an agent,

@@ -9,10 +9,11 @@ import (
 )
 
 var valuesScenario = Scenario{
-	Name:     "values",
-	Synopsis: "members change a shared value one by one: time until half of the other members have the change, and then all of them",
-	For:      10 * time.Minute,
-	Run:      runValues,
+	Name: "values",
+	Synopsis: "members change a shared value one by one: " +
+		"time until half of the other members have the change, and then all of them",
+	For: 10 * time.Minute,
+	Run: runValues,
 }
 
 // valuesPause is the time between two changes. Gossip about a change ends within it.
@@ -65,13 +66,18 @@ func runValues(ctx context.Context, p Params) (*Report, error) {
 	r.Hash = w.Hash()
 	missed := float64(of-len(each.Values)) / float64(changes)
 	r.Figures = []Figure{
-		p.gossipFigure(&half, "until half of the other members have the change").As("values_half", ""),
-		last.SlowestFigure("until all have it, for changes that reached all within 15 s", "s").As("values_all", ""),
-		Figure{Name: "members per change still not reached after 15 s", Value: missed}.As("values_missed", ""),
-		Figure{Name: "changes", Value: float64(changes)}.As("changes", ""),
+		p.gossipFigure(&half, "until half of the other members have the change").
+			As("values_half", ""),
+		last.SlowestFigure("until all have it, for changes that reached all within 15 s", "s").
+			As("values_all", ""),
+		Figure{Name: "members per change still not reached after 15 s", Value: missed}.
+			As("values_missed", ""),
+		Figure{Name: "changes", Value: float64(changes)}.
+			As("changes", ""),
 	}
 	r.Distributions = []Distribution{
-		each.Distribution("From a change of a value until each other member has it", "s", of).As("values_each", ""),
+		each.Distribution("From a change of a value until each other member has it", "s", of).
+			As("values_each", ""),
 	}
 	p.finish(r, t)
 	return r, nil

@@ -17,7 +17,8 @@ const (
 	// turnoverEpoch gives the clocks a plausible date. A snapshot cannot store one before 1970.
 	turnoverEpoch = 57 * 365 * 24 * time.Hour
 	// turnoverFailedFor and turnoverLeftFor are the times until a member expires. They are longer
-	// than the earlier parts of a trial. Only a power cut lasts that long, because it costs nothing.
+	// than the earlier parts of a trial. Only a power cut lasts that long, because it costs
+	// nothing.
 	turnoverFailedFor = 3 * time.Hour
 	turnoverLeftFor   = 2 * time.Hour
 	turnoverSteps     = 4
@@ -39,8 +40,8 @@ func drawTurnover(seed uint64, hosts int) bool {
 	return rand.New(rand.NewPCG(seed, randomStream("turnover"))).IntN(oneIn) == 0
 }
 
-// compareDepartures ends the load and the lasting faults. The members must then agree about the hosts
-// that the trial has stopped.
+// compareDepartures ends the load and the lasting faults. The members must then agree about the
+// hosts that the trial has stopped.
 func (t *trial) compareDepartures() {
 	t.load.ended = true
 	t.World.RemoveRules()
@@ -53,10 +54,15 @@ func (t *trial) agreeOnDepartures(since string) {
 	w := t.World
 	t.settle(promisedAgreement(t.Profile, t.Hosts), since)
 	begin := w.Now()
-	bound := departureRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
+	round := w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
 	var err error
-	if !w.RunUntil(bound, time.Second, func() bool { err = t.departures.Agree(); return err == nil }) {
-		w.Break(t.departures.Name(), fmt.Errorf("did not agree within %v %s: %w", w.Now()-begin, since, err))
+	agrees := func() bool {
+		err = t.departures.Agree()
+		return err == nil
+	}
+	if !w.RunUntil(departureRounds*round, time.Second, agrees) {
+		err = fmt.Errorf("did not agree within %v %s: %w", w.Now()-begin, since, err)
+		w.Break(t.departures.Name(), err)
 	}
 }
 
@@ -107,7 +113,8 @@ func (o *turnover) startAll() {
 
 // running returns the hosts that are up, in random order.
 func (o *turnover) running() []int {
-	return slices.DeleteFunc(o.rng.Perm(o.World.Hosts()), func(i int) bool { return !o.World.Up(i) })
+	isDown := func(i int) bool { return !o.World.Up(i) }
+	return slices.DeleteFunc(o.rng.Perm(o.World.Hosts()), isDown)
 }
 
 func (o *turnover) takeAbsent() []int {
@@ -180,8 +187,8 @@ func (o *turnover) cutPower(d time.Duration) {
 	o.boot(append(up, o.takeAbsent()...), fmt.Sprintf("of a power cut of %v", d))
 }
 
-// boot starts hosts in random order, and waits for an agreement. Some have lost their disks, and one
-// may have a wrong clock.
+// boot starts hosts in random order, and waits for an agreement. Some have lost their disks, and
+// one may have a wrong clock.
 func (o *turnover) boot(hosts []int, since string) {
 	if len(hosts) == 0 {
 		return
@@ -189,7 +196,8 @@ func (o *turnover) boot(hosts []int, since string) {
 	w := o.World
 	if o.rng.IntN(3) == 0 {
 		host := hosts[o.rng.IntN(len(hosts))]
-		if err := w.ResetClock(host, drawTime(o.rng, 0, 2*wrongClockMax)-wrongClockMax); err != nil {
+		step := drawTime(o.rng, 0, 2*wrongClockMax) - wrongClockMax
+		if err := w.ResetClock(host, step); err != nil {
 			o.Err = err
 		}
 	}

@@ -12,7 +12,8 @@ import (
 const (
 	// writeGap is the mean time between two changes of shared values, in probe intervals.
 	writeGap = 12
-	// valueNames is the number of names that are written one by one. With few names, writes collide.
+	// valueNames is the number of names that are written one by one. With few names, writes
+	// collide.
 	valueNames = 4
 	// rivalWithin is the maximum time between two changes that are meant to be concurrent.
 	rivalWithin = 20 * time.Millisecond

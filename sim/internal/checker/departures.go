@@ -16,21 +16,22 @@ const (
 	expirySlack = time.Minute
 	// refutedPruneTime is how long a prune outlasts its refutation, with time for gossip.
 	refutedPruneTime = 2*time.Minute + 15*time.Second
-	// recordTime is the time after which a snapshot has the age of a member that never returned from
-	// a power cut.
+	// recordTime is the time after which a snapshot has the age of a member that never returned
+	// from a power cut.
 	recordTime = 20 * time.Second
 )
 
 // Departures checks what members know about the hosts that are down, whether they have seen these
-// depart or remember them. The caller asks for an agreement whenever the members have been in contact
-// for a while. Members that have never met a peer take no part:
+// depart or remember them. The caller asks for an agreement whenever the members have been in
+// contact for a while. Members that have never met a peer take no part:
 //
 //   - All members list the same hosts, with the same status.
 //   - A host stays in the lists, with its tags, until it is pruned or expires. A prune of a running
 //     host counts if the host goes down within refutedPruneTime.
 //   - A host that was pruned or has expired is in no list, and never returns to one.
 //
-// A member that has been running since the last agreement must keep the last two rules at all times.
+// A member that has been running since the last agreement must keep the last two rules at all
+// times.
 //
 // Members may differ about a host in these cases:
 //
@@ -41,15 +42,16 @@ const (
 //   - It was pruned before the network became healthy, and some members list it as left. Digests do
 //     not cover left members, so a missed prune of one can last for a long time.
 //
-// A wrong clock is no excuse while any host keeps running. After a power cut of all hosts, only their
-// disks and clocks know the past:
+// A wrong clock is no excuse while any host keeps running. After a power cut of all hosts, only
+// their disks and clocks know the past:
 //
-//   - Unless a host starts with its snapshot from the last agreement, and with the clock that it had
-//     then, the members must only agree with each other.
-//   - If a host starts with a snapshot and another clock, departed members may expire late, or early
-//     by as much as that clock has advanced. They need not expire everywhere at the same time.
-//   - A host that does not return counts as failed since the end of the cut. Its age begins again if
-//     the next cut follows within recordTime.
+//   - Unless a host starts with its snapshot from the last agreement, and with the clock that it
+//     had then, the members must only agree with each other.
+//   - If a host starts with a snapshot and another clock, departed members may expire late, or
+//     early by as much as that clock has advanced. They need not expire everywhere at the same
+//     time.
+//   - A host that does not return counts as failed since the end of the cut. Its age begins again
+//     if the next cut follows within recordTime.
 type Departures struct {
 	cluster            Cluster
 	failedFor, leftFor time.Duration // until a member expires
@@ -66,7 +68,7 @@ type Departures struct {
 type departureHost struct {
 	hasJoined  bool          // in this run
 	isWitness  bool          // it has been running since the last agreement
-	keepsProof bool          // it took part in the last agreement, has not left, and has the same clock
+	keepsProof bool          // its snapshot and its clock are those of the last agreement
 	prunedAt   time.Duration // the latest prune, or 0
 	clockMoved time.Duration // since it last took part in an agreement
 
@@ -135,7 +137,11 @@ func (c *Departures) See(s *Sight) error {
 }
 
 func (c *Departures) noteStart(h *departureHost, hasSnapshot bool) {
-	*h = departureHost{keepsProof: h.keepsProof && hasSnapshot, prunedAt: h.prunedAt, clockMoved: h.clockMoved}
+	*h = departureHost{
+		keepsProof: h.keepsProof && hasSnapshot,
+		prunedAt:   h.prunedAt,
+		clockMoved: h.clockMoved,
+	}
 	c.running++
 	if h.keepsProof {
 		c.isForgotten = false
@@ -216,16 +222,20 @@ func (c *Departures) checkWitness(viewer int, now time.Duration) error {
 	return nil
 }
 
-// keepsStanding returns an error if a member contradicts the last agreement about a host that is down.
+// keepsStanding returns an error if a member contradicts the last agreement about a host that is
+// down.
 func (c *Departures) keepsStanding(viewer, host int, now time.Duration) error {
 	h, m := &c.hosts[host], c.entry(viewer, host)
 	switch {
 	case h.standing == removed && m != nil:
-		return fmt.Errorf("n%05d lists n%05d as %v, although all members had removed it", viewer, host, m.Status)
+		return fmt.Errorf("n%05d lists n%05d as %v, although all members had removed it",
+			viewer, host, m.Status)
 	case h.standing == listed && m == nil && !h.isPruned && !h.mayBePruned && !c.mayExpire(h, now):
-		return fmt.Errorf("n%05d does not list n%05d, which has neither been pruned nor expired", viewer, host)
+		return fmt.Errorf("n%05d does not list n%05d, which has neither been pruned nor expired",
+			viewer, host)
 	case m != nil && h.tags != nil && !maps.Equal(m.Tags, h.tags):
-		return fmt.Errorf("n%05d lists n%05d with the tags %v, not %v", viewer, host, m.Tags, h.tags)
+		return fmt.Errorf("n%05d lists n%05d with the tags %v, not %v",
+			viewer, host, m.Tags, h.tags)
 	}
 	return nil
 }
@@ -269,13 +279,15 @@ func (c *Departures) Agree(now time.Duration) error {
 func (c *Departures) compare(viewers []int, host int, now time.Duration) error {
 	for _, viewer := range viewers {
 		if !c.isForgotten {
-			if err := cmp.Or(c.keepsStanding(viewer, host, now), c.hasRemoved(viewer, host, now)); err != nil {
+			err := cmp.Or(c.keepsStanding(viewer, host, now), c.hasRemoved(viewer, host, now))
+			if err != nil {
 				return err
 			}
 		}
 		first, own := statusOf(c.entry(viewers[0], host)), statusOf(c.entry(viewer, host))
 		if first != own && !c.mayDiffer(viewers, host, first, own, now) {
-			return fmt.Errorf("n%05d lists n%05d as %v, but n%05d lists it as %v", viewers[0], host, first, viewer, own)
+			return fmt.Errorf("n%05d lists n%05d as %v, but n%05d lists it as %v",
+				viewers[0], host, first, viewer, own)
 		}
 	}
 	return nil
@@ -302,20 +314,26 @@ func (c *Departures) hasRemoved(viewer, host int, now time.Duration) error {
 	case h.isPruned && h.listedAt != 0:
 		return fmt.Errorf("n%05d lists n%05d as %v, although it was pruned", viewer, host, m.Status)
 	case h.listedAt != 0 && !h.isMisdated && now-h.listedAt > timeout+expirySlack:
-		return fmt.Errorf("n%05d lists n%05d as %v, although it departed over %v ago", viewer, host, m.Status, now-h.listedAt)
+		return fmt.Errorf("n%05d lists n%05d as %v, although it departed over %v ago",
+			viewer, host, m.Status, now-h.listedAt)
 	}
 	return nil
 }
 
 // mayDiffer reports whether an exception allows two members to list a host with these statuses.
-func (c *Departures) mayDiffer(viewers []int, host int, a, b eventbus.Status, now time.Duration) bool {
+func (c *Departures) mayDiffer(viewers []int, host int, a, b eventbus.Status,
+	now time.Duration,
+) bool {
 	h := &c.hosts[host]
 	if a == eventbus.StatusNone || b == eventbus.StatusNone {
 		hasLeft := a == eventbus.StatusLeft || b == eventbus.StatusLeft
-		return h.wasMissed || (h.wasPrunedInChaos && hasLeft) || (h.isMisdated && c.mayExpire(h, now))
+		mayHaveMissedPrune := h.wasPrunedInChaos && hasLeft
+		mayExpireApart := h.isMisdated && c.mayExpire(h, now)
+		return h.wasMissed || mayHaveMissedPrune || mayExpireApart
 	}
 	sawItDepart := func(viewer int) bool {
-		return statusOf(find(c.cluster.Members(viewer), c.cluster.Host(host).Name)) == eventbus.StatusLeft
+		m := find(c.cluster.Members(viewer), c.cluster.Host(host).Name)
+		return statusOf(m) == eventbus.StatusLeft
 	}
 	return h.wasForced && !slices.ContainsFunc(viewers, sawItDepart)
 }

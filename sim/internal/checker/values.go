@@ -41,7 +41,11 @@ type revision struct {
 }
 
 func (v revision) before(other revision) bool {
-	return cmp.Or(cmp.Compare(v.stamp, other.stamp), cmp.Compare(v.by, other.by), cmp.Compare(v.text, other.text)) < 0
+	return cmp.Or(
+		cmp.Compare(v.stamp, other.stamp),
+		cmp.Compare(v.by, other.by),
+		cmp.Compare(v.text, other.text),
+	) < 0
 }
 
 // String describes v for an error.
@@ -130,7 +134,8 @@ func (c *valuesKept) noteWrite(s *Sight) error {
 
 // checkStep returns an error unless a member may go from one table to the other.
 func (c *valuesKept) checkStep(was, is *valuetable.Table) error {
-	names := slices.Concat(slices.Collect(maps.Keys(was.Entries)), slices.Collect(maps.Keys(is.Entries)))
+	names := slices.Collect(maps.Keys(was.Entries))
+	names = slices.AppendSeq(names, maps.Keys(is.Entries))
 	slices.Sort(names)
 	stampsMayChange := c.begun > 1 && len(c.floors) > 0
 	for _, name := range slices.Compact(names) {
@@ -162,7 +167,8 @@ func (c *valuesKept) checkWhole(t *valuetable.Table, w written) error {
 	}
 	for _, part := range whole.parts {
 		if !c.hasOrReplaced(t, part) {
-			return fmt.Errorf("has %v for %s, but lacks %s of the same change", w.revision, w.name, part.name)
+			return fmt.Errorf("has %v for %s, but lacks %s of the same change",
+				w.revision, w.name, part.name)
 		}
 	}
 	return nil
@@ -197,7 +203,8 @@ func (c *valuesKept) Settled(cluster Cluster, _ time.Duration) error {
 			first = i
 		}
 		if a, b := c.tableOf(first), c.tableOf(i); !a.Equal(*b) {
-			return fmt.Errorf("n%05d and n%05d have different values: %s", first, i, difference(a, b))
+			return fmt.Errorf("n%05d and n%05d have different values: %s",
+				first, i, difference(a, b))
 		}
 	}
 	return nil
@@ -208,7 +215,8 @@ func difference(a, b *valuetable.Table) string {
 	for _, t := range []*valuetable.Table{a, b} {
 		for _, name := range slices.Sorted(maps.Keys(t.Entries)) {
 			if a.Entries[name] != b.Entries[name] {
-				return fmt.Sprintf("%v and %v for %s", revisionOf(a, name), revisionOf(b, name), name)
+				return fmt.Sprintf("%v and %v for %s",
+					revisionOf(a, name), revisionOf(b, name), name)
 			}
 		}
 	}
