@@ -64,7 +64,8 @@ func (a *Agent) SetValues(ctx context.Context, texts map[string]string) (ValueRe
 }
 
 // UndoValues is [Agent.SetValues] with the texts that the names had before their latest change. The
-// result lists them in Restored. An undo is a change too, so a second call undoes the first.
+// result lists them in Restored. The names must belong to one change, and include all whose text it
+// has changed. An undo is a change too, so a second call undoes the first.
 func (a *Agent) UndoValues(ctx context.Context, names ...string) (ValueResult, error) {
 	if err := a.checkValues(ctx); err != nil {
 		return ValueResult{}, err
@@ -93,6 +94,7 @@ func (a *Agent) openValues(cfg *Config, link *runlink.Values, cluster *membershi
 	a.values = values.Open(a.ctx, values.Config{
 		Name: a.name, SnapshotPath: cfg.SnapshotPath, Link: link, Log: a.log,
 		View:    func() (*View, error) { return a.View(), a.RatedView().Doubt(1) },
+		Doubt:   func() error { return a.RatedView().Doubt(0) },
 		Changed: a.Changed,
 		InLoop:  a.withValueKeeper,
 	})

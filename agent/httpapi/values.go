@@ -202,8 +202,8 @@ func (s *Server) changeValues(w http.ResponseWriter, r *http.Request,
 	switch {
 	case errors.Is(err, valuetable.ErrFull):
 		return fail(http.StatusConflict, "too_many_values", "%v", err)
-	case errors.Is(err, valuetable.ErrNoPrevious):
-		return fail(http.StatusConflict, "no_previous_value", "%v", err)
+	case errors.Is(err, valuetable.ErrUndo):
+		return fail(http.StatusConflict, "cannot_undo", "%v", err)
 	case err != nil:
 		return notReady(err)
 	}

@@ -146,7 +146,7 @@ func TestSeveralNamesHistoryAndUndoOverHTTP(t *testing.T) {
 		{"GET", "/v1/values?strict", "", `{"values":{"host":{"value":"db2","by":"a"},"port":{"value":"6432","by":"a"}}}`},
 		{"GET", "/v1/values?history", "", `{"changes":{"host":{"value":"db2","previous":"db1","by":"a","user":"ci","time":`},
 		{"GET", "/v1/values/old?history", "", `{"value":"","previous":"1","by":"a","user":"ci","time":`},
-		{"POST", "/v1/values/host,port/undo", "", `"restored":{"host":"db1","port":"5432"}`},
+		{"POST", "/v1/values/host,port,old/undo", "", `"restored":{"host":"db1","old":"1","port":"5432"}`},
 		{"POST", "/v1/values", `{"values":{"prefix":{"value":"[eu] "}}}`, `"confirmed":true`},
 		{"GET", "/v1/values", "", `"port":{"value":"5432","by":"a"},"prefix":{"value":"[eu] ","by":"a"}}}`},
 		{"GET", "/v1/events?filter=value:old&wait=1m", "", `"changes":{"host":{"value":"db1","previous":"","by":"a","user":"ci"`},

@@ -49,7 +49,9 @@ func (r Replica) Settled() Replica {
 	if r.Sum == 0 || mayYield {
 		return r
 	}
-	return r.withKeys(r.Table)
+	t := r.Table
+	t.Origin = t.Origin.union(r.Keys)
+	return r.With(t)
 }
 
 // Switched returns r after a lock-out has replaced all keys. The origin loses the earlier ones, so
@@ -64,19 +66,14 @@ func (r Replica) Switched(keys Origin) Replica {
 	return r.With(t)
 }
 
-// withKeys returns r with the table t, whose origin gains the installed keys.
-func (r Replica) withKeys(t Table) Replica {
-	t.Origin = t.Origin.union(r.Keys)
-	return r.With(t)
-}
-
-// Write is Table.Write. A table that is written belongs to this cluster.
+// Write is Table.Write. A table that may yield still does afterwards: a playbook that sets a value
+// on a moved host before its join must not bring all of staging's values to production.
 func (r Replica) Write(texts map[string]string, by, user string, now time.Time) (Replica, error) {
 	t, err := r.Table.Write(texts, by, user, now)
 	if err != nil {
 		return r, err
 	}
-	return r.withKeys(t), nil
+	return r.With(t).Settled(), nil
 }
 
 // Request returns the first request of an exchange. It has the entries after the stamp, unless that

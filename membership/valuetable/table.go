@@ -32,8 +32,8 @@ const (
 
 // Errors of a write that depend on the table.
 var (
-	ErrFull       = fmt.Errorf("a cluster can have at most %d values; delete one first", ValuesMax)
-	ErrNoPrevious = errors.New("its previous value is not known")
+	ErrFull = fmt.Errorf("a cluster can have at most %d values; delete one first", ValuesMax)
+	ErrUndo = errors.New("cannot undo")
 )
 
 // Entry is the latest write to a name. An empty Text records a deletion.
@@ -50,6 +50,11 @@ type Entry struct {
 
 // hasHistory reports whether User, Time and Was are known.
 func (e Entry) hasHistory() bool { return e.Time != 0 }
+
+// isWrittenWith reports whether both entries belong to one write.
+func (e Entry) isWrittenWith(other Entry) bool {
+	return e.Stamp == other.Stamp && e.By == other.By && e.Time == other.Time
+}
 
 // compare orders two writes to a name. An entry with its history beats a copy without it.
 func (e Entry) compare(other Entry) int {
@@ -240,15 +245,29 @@ func (t Table) has(texts map[string]string) bool {
 	return true
 }
 
-// Previous returns the texts whose write undoes the latest change of each name.
+// Previous returns the texts whose write undoes a change. names must all belong to that change, and
+// include each name whose text it has changed. An undo could otherwise combine the host of one
+// change with the port of another.
 func (t Table) Previous(names []string) (map[string]string, error) {
 	texts := make(map[string]string)
+	first := t.Entries[names[0]]
 	for _, name := range names {
 		e := t.Entries[name]
 		if !e.hasHistory() {
-			return nil, fmt.Errorf("cannot undo %s: %w", name, ErrNoPrevious)
+			return nil, fmt.Errorf("%w %s: its previous value is not known", ErrUndo, name)
+		}
+		if !e.isWrittenWith(first) {
+			return nil, fmt.Errorf("%w %s and %s together: their latest changes are not the same; "+
+				"see the history", ErrUndo, names[0], name)
 		}
 		texts[name] = e.Was
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.Entries)) {
+		e := t.Entries[name]
+		if _, isNamed := texts[name]; !isNamed && e.isWrittenWith(first) && e.Text != e.Was {
+			return nil, fmt.Errorf("%w %s without %s, which changed with it; "+
+				"name all of them, or set the previous text", ErrUndo, names[0], name)
+		}
 	}
 	return texts, nil
 }

@@ -54,7 +54,7 @@ func TestUndoWithoutAHistoryChangesNothing(t *testing.T) {
 		h := s.startWithFile(0, sample)
 		s.setAll(0, map[string]string{"y": "1"})
 		for _, name := range []string{"x", "typo"} {
-			if _, err := h.agent.UndoValues(s.t.Context(), "y", name); !errors.Is(err, valuetable.ErrNoPrevious) {
+			if _, err := h.agent.UndoValues(s.t.Context(), "y", name); !errors.Is(err, valuetable.ErrUndo) {
 				s.t.Errorf("%s: got %v", name, err)
 			}
 		}
@@ -128,20 +128,43 @@ func TestWaitingReadEndsWithTheAgent(t *testing.T) {
 }
 
 func TestStrictReadFailsOnAHostThatIsCutOff(t *testing.T) {
-	withSite(t, 3, func(s *site) {
-		s.set(0, "old")
-		s.Isolate(2)
-		s.set(0, "new")
-		for range 2 { // before and after the host has noticed
-			a := s.hosts[2].agent
-			changes, err := a.ReadValues(s.t.Context(), agent.ValueQuery{})
-			testutil.Require(s.t, err)
-			testutil.Want(s.t, "an ordinary read", changes["x"].Value, "old")
-			if _, err := a.ReadValues(s.t.Context(), agent.ValueQuery{Strict: true}); err == nil {
-				s.t.Error("a strict read has succeeded")
+	for _, hosts := range []int{2, 3} {
+		withSite(t, hosts, func(s *site) {
+			s.set(0, "old")
+			s.Isolate(1)
+			for range 2 { // before and after the host has noticed
+				a := s.hosts[1].agent
+				changes, err := a.ReadValues(s.t.Context(), agent.ValueQuery{})
+				testutil.Require(s.t, err)
+				testutil.Want(s.t, "an ordinary read", changes["x"].Value, "old")
+				if _, err := a.ReadValues(s.t.Context(), agent.ValueQuery{Strict: true}); err == nil {
+					s.t.Errorf("a strict read has succeeded on one of %d hosts", hosts)
+				}
+				s.Pass(2 * time.Minute)
 			}
-			s.Pass(2 * time.Minute)
+		})
+	}
+}
+
+func TestUndoNeverCombinesTwoChanges(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		wantRejected := func(names ...string) {
+			s.t.Helper()
+			if _, err := s.hosts[0].agent.UndoValues(s.t.Context(), names...); !errors.Is(err, valuetable.ErrUndo) {
+				s.t.Errorf("%q: got %v", names, err)
+			}
 		}
+		s.setAll(0, map[string]string{"host": "db1", "port": "5432", "user": "shop"})
+		failover := map[string]string{"host": "db2", "port": "6432", "user": "shop"}
+		s.setAll(0, failover)
+		wantRejected("host")
+		s.setAll(0, map[string]string{"host": "typo"})
+		wantRejected("host", "port")
+		s.undo(0, "host")
+		s.wantAll(failover)
+		s.setAll(0, map[string]string{"host": "db3", "port": "6432"})
+		s.undo(0, "host") // the port is the same as before
+		s.wantAll(failover)
 	})
 }
 

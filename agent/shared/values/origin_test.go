@@ -82,6 +82,23 @@ func TestMovedHostSetsItsValuesAside(t *testing.T) {
 	})
 }
 
+// A playbook sets a value on each host, and only then joins them.
+func TestMovedHostThatWritesFirstStillYields(t *testing.T) {
+	withSite(t, 0, func(s *site) {
+		s.start(0, withKey("p"))
+		s.set(0, "production")
+		s.start(1, withKey("s"), withoutSeeds)
+		s.set(1, "staging")
+		s.crash(1)
+		moved := s.start(1, withKey("p"), withoutSeeds)
+		s.setAll(1, map[string]string{"cluster": "production"})
+		s.join(1, 0)
+		s.Pass(time.Minute)
+		s.wantAll(map[string]string{"x": "production"})
+		testutil.Want(s.t, "has set its values aside", moved.Status().Moved != "", true)
+	})
+}
+
 func TestJoiningHostWithManyDeletionsDeletesNothing(t *testing.T) {
 	withSite(t, 2, func(s *site) {
 		s.set(0, "production")
@@ -226,6 +243,7 @@ func TestKeyThatIsReplacedByHandKeepsTheValues(t *testing.T) {
 		s.crash(0, 1)
 		for i := range 3 {
 			s.start(i, withKey("n"))
+			s.setAll(i, map[string]string{"cluster": "production"})
 		}
 		s.Pass(time.Minute)
 		s.wantResult(s.set(2, "on"), 3, 3, true)

@@ -9,6 +9,7 @@
 package values
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,9 @@ type Config struct {
 	Log                *journal.Journal
 	// View returns the members, and why that list is doubtful.
 	View func() (*membership.View, error)
+	// Doubt returns why the local member may be cut off. Unlike View, it also doubts the survivor of
+	// two members, which must still be able to write.
+	Doubt func() error
 	// Changed waits for a later view.
 	Changed func(context.Context, *membership.View) (*membership.View, error)
 	// InLoop calls f in the event loop. Publish has been called when it returns nil.
@@ -204,7 +208,8 @@ func (s *Store) Changes(ctx context.Context,
 	}
 	for {
 		if q.Strict {
-			if err := s.refresh(ctx); err != nil {
+			// A refresh also succeeds if the only other member has failed, and so was not asked.
+			if err := cmp.Or(s.refresh(ctx), s.cfg.Doubt()); err != nil {
 				return nil, err
 			}
 		}

@@ -53,7 +53,7 @@ func rpcCalls() []call {
 		{"RPC set-values", 0, func(c *client) error {
 			return errorOf(c.rpc.SetValues(ctx, map[string]string{"mode": fmt.Sprint(c.count), "count": fmt.Sprint(c.count)}))
 		}},
-		{"RPC undo-values", 0, func(c *client) error { return errorOf(c.rpc.UndoValues(ctx, "mode")) }},
+		{"RPC undo-values", 0, func(c *client) error { return errorOf(c.rpc.UndoValues(ctx, "mode", "count")) }},
 		{"RPC read-values", 0, func(c *client) error { return errorOf(c.rpc.ReadValues(ctx, rpc.ValueQuery{Strict: true})) }},
 		{"RPC values", 0, func(c *client) error { return errorOf(c.rpc.Values(ctx, "")) }},
 		{"RPC join", shared, func(c *client) error { return errorOf(c.rpc.Join(ctx, []string{c.seed}, false)) }},
