@@ -106,6 +106,9 @@ type valueHistory struct {
 	// Pending are the later changes, oldest first. Applied to Worked, they give the agent's values.
 	// A change that shares a name with an earlier one has all names of that one.
 	Pending []*pendingChange `json:",omitempty"`
+
+	// former has the text that each name had before its latest observed change.
+	former map[string]string
 }
 
 // latest returns the values of the agent, as far as they were observed.
@@ -123,20 +126,45 @@ func (h *valueHistory) observe(values map[string]rpc.ValueChange) bool {
 		h.Worked = firstTexts(values)
 	}
 	known := h.latest()
-	changes := groupByStamp(values, known)
+	changes := groupByWrite(values, known)
+	if h.former == nil {
+		h.former = map[string]string{}
+	}
 	for _, texts := range changes {
 		for name := range texts {
 			// Two writes can fall between two polls. If the second one fails, other hosts keep the
-			// first.
+			// first. But the later of two concurrent writes names the text before both, which may
+			// be a former primary.
 			previous := values[name].Previous
-			isMissed := previous != "" && previous != known[name]
+			isMissed := previous != "" && previous != known[name] && previous != h.former[name]
 			if isMissed && isAlone(values, name) {
 				h.add(map[string]string{name: previous})
 			}
+			h.former[name] = known[name]
 		}
-		h.add(texts)
+		h.add(h.withRepeatedTexts(texts, values))
 	}
 	return isFirst || len(changes) > 0
+}
+
+// withRepeatedTexts returns texts with the other names of their write that have not worked yet.
+// Suppose that a host is held, and is set again with a new port. That port must not get through.
+func (h *valueHistory) withRepeatedTexts(texts map[string]string,
+	values map[string]rpc.ValueChange) map[string]string {
+	write := values[slices.Sorted(maps.Keys(texts))[0]]
+	whole := maps.Clone(texts)
+	for name, v := range values {
+		if isSameWrite(v, write) && v.Value != h.Worked[name] {
+			whole[name] = v.Value
+		}
+	}
+	return whole
+}
+
+// isSameWrite reports whether two names were set together. Concurrent writes on two members can get
+// the same stamp, and 0 means that it is unknown.
+func isSameWrite(a, b rpc.ValueChange) bool {
+	return a.Stamp != 0 && a.Stamp == b.Stamp && a.By == b.By
 }
 
 // firstTexts returns what counts as having worked on a new host. For a text that cannot be printed,
@@ -159,15 +187,15 @@ func firstTexts(values map[string]rpc.ValueChange) map[string]string {
 // previous text usable: a name that was set to the same text again keeps a much older one.
 func isAlone(values map[string]rpc.ValueChange, name string) bool {
 	for other, v := range values {
-		if other != name && v.Stamp == values[name].Stamp {
+		if other != name && isSameWrite(v, values[name]) {
 			return false
 		}
 	}
 	return true
 }
 
-// groupByStamp returns the texts that differ from known, with one map for each write, oldest first.
-func groupByStamp(values map[string]rpc.ValueChange, known map[string]string) []map[string]string {
+// groupByWrite returns the texts that differ from known, with one map for each write, oldest first.
+func groupByWrite(values map[string]rpc.ValueChange, known map[string]string) []map[string]string {
 	var names []string
 	for name, v := range values {
 		if v.Value != known[name] {
@@ -180,17 +208,18 @@ func groupByStamp(values map[string]rpc.ValueChange, known map[string]string) []
 		}
 	}
 	slices.SortFunc(names, func(a, b string) int {
-		return cmp.Or(cmp.Compare(values[a].Stamp, values[b].Stamp), strings.Compare(a, b))
+		return cmp.Or(cmp.Compare(values[a].Stamp, values[b].Stamp),
+			strings.Compare(values[a].By, values[b].By), strings.Compare(a, b))
 	})
 	var changes []map[string]string
-	lastStamp := int64(0)
+	var last rpc.ValueChange
 	for _, name := range names {
 		v := values[name]
-		if v.Stamp == 0 || v.Stamp != lastStamp { // 0 means that the stamp is unknown
+		if !isSameWrite(v, last) {
 			changes = append(changes, map[string]string{})
 		}
 		changes[len(changes)-1][name] = v.Value
-		lastStamp = v.Stamp
+		last = v
 	}
 	return changes
 }

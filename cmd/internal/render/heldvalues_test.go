@@ -116,6 +116,8 @@ func TestProgramGetsTheLastValuesThatWorked(t *testing.T) {
 		"correction frees the change":   {db, []string{first, "host=typo,port=2", "restart", "host=db2"}, "db2:2"},
 		"bad correction frees nothing":  {db, []string{first, "host=typo,port=2", "restart", "host=typo2"}, "db1:1"},
 		"other name is no correction":   {db, []string{first, "host=db2,port=typo", "host=db3"}, "db1:1"},
+		"held host with a new port":     {db, []string{first, "host=typo,port=1", "host=typo,port=2"}, "db1:1"},
+		"held port with a new host":     {db, []string{first, "host=db1,port=typo", "host=db2,port=typo"}, "db1:1"},
 		"bad text during a reload":      {db, []string{first, "host=db2,port=2...", "host=db 3"}, "db2:2"},
 		"rejected text during a reload": {db, []string{first, "host=db2...", "host=typo"}, "db2:1"},
 		"good and bad in a poll":        {db, []string{first, "host=db2,port=2|host=db 3"}, "db2:2"},
@@ -139,6 +141,36 @@ func TestProgramGetsTheLastValuesThatWorked(t *testing.T) {
 			h.play(tt.steps)
 			testutil.Want(t, "text", h.loaded, tt.want)
 		})
+	}
+}
+
+// Two members write without having seen each other's change.
+func TestConcurrentWritesStayApart(t *testing.T) {
+	for _, tt := range []struct{ template, good, bad, want string }{
+		{`{{value "host"}}`, "host=db2", "host=typo", "db2"},
+		{`{{value "host"}} {{value "motd" "none"}}`, "host=db2", "motd=typo", "db2 none"},
+	} {
+		for _, sharePoll := range []bool{false, true} {
+			h := newValuesHost(t, tt.template)
+			h.play([]string{"host=db1"})
+			before := h.table
+			writeOn := func(member, pair string) valuetable.Table {
+				name, text, _ := strings.Cut(pair, "=")
+				// The clock is behind the stamps, so both writes get the same one.
+				next, err := before.Write(map[string]string{name: text}, member, "", time.Unix(0, 0))
+				testutil.Require(t, err)
+				return next
+			}
+			h.table = writeOn("a", tt.good)
+			if isOtherName := !strings.HasPrefix(tt.bad, "host="); !sharePoll || !isOtherName {
+				h.poll()
+				h.settle()
+			}
+			h.table = valuetable.Merge(h.table, writeOn("b", tt.bad))
+			h.poll()
+			h.settle()
+			testutil.Want(t, "text after "+tt.bad, h.loaded, tt.want)
+		}
 	}
 }
 
