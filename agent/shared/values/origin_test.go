@@ -236,22 +236,29 @@ func TestHostThatWasDownDuringARotationStillMerges(t *testing.T) {
 }
 
 func TestKeyThatIsReplacedByHandKeepsTheValues(t *testing.T) {
-	withSite(t, 0, func(s *site) {
-		s.start(0, withKey("o"))
-		s.start(1, withKey("o"))
-		s.set(0, "on")
-		s.crash(0, 1)
-		for i := range 3 {
-			s.start(i, withKey("n"))
-			s.setAll(i, map[string]string{"cluster": "production"})
-		}
-		s.Pass(time.Minute)
-		s.wantResult(s.set(2, "on"), 3, 3, true)
-		for _, h := range s.hosts {
-			testutil.WantList(s.t, "runs", h.history(), "on")
-			testutil.Want(s.t, "the file that was set aside", h.Status().Moved, "")
-		}
-	})
+	for _, oldHosts := range []int{1, 2} {
+		withSite(t, 0, func(s *site) {
+			for i := range oldHosts {
+				s.start(i, withKey("o"))
+			}
+			s.set(0, "on")
+			for i := range oldHosts {
+				s.crash(i)
+			}
+			for i := range 3 {
+				s.start(i, withKey("n"))
+				if i+1 >= oldHosts { // an old host waits for its former peer before it writes
+					s.setAll(i, map[string]string{"cluster": "production"})
+				}
+			}
+			s.Pass(time.Minute)
+			s.wantAll(map[string]string{"x": "on", "cluster": "production"})
+			for _, h := range s.hosts {
+				testutil.WantList(s.t, "runs", h.history(), "on")
+				testutil.Want(s.t, "the file that was set aside", h.Status().Moved, "")
+			}
+		})
+	}
 }
 
 // The offer of the values and the departed members both follow the state in a push/pull.
