@@ -28,8 +28,8 @@ func matchesIn(t *testing.T, pattern string, paths ...string) (texts []string) {
 }
 
 func TestDoctorHasTheCodesOfThePlaybookAndTheManual(t *testing.T) {
-	sent := matchesIn(t, `\.[cC]ode\b.* = "([^"]+)"`,
-		"agent/doctor/conclude_peers.go", "cmd/internal/daemon/renders.go")
+	sent := matchesIn(t, `(?:\.[cC]ode\b.* =|\bCode:) "([^"]+)"`,
+		"agent/doctor/conclude_peers.go", "cmd/internal/daemon/renders.go", "cmd/internal/daemon/values.go")
 	documented := matchesIn(t, "(?m)^\\| `\\w+` \\| `([^`]+)` \\|", "docs/reference/doctor.md")
 	testutil.WantEqual(t, "the codes of the manual", documented, sent)
 	const compared = `\.code (?:== |in \()"([^"]+)"`
