@@ -35,7 +35,8 @@ func ExampleAgent_ExpectKey() {
 		members = append(members, a)
 	}
 
-	// Each trusted instance gets the key from a source that web3 cannot read, such as a secret store.
+	// Each trusted instance gets the key from a source that web3 cannot read, such as a secret
+	// store.
 	key := base64.StdEncoding.EncodeToString(randomKey())
 	for _, a := range members[:2] {
 		if err := a.ExpectKey(ctx, key); err != nil {

@@ -12,13 +12,13 @@ import (
 	"serf/membership"
 )
 
-// This file has the part of a lock-out that each trusted agent runs; lockout.go has the command. The
-// operator gives each of these agents the new key, and then tells one of them to switch. An agent
-// that expects a key also switches when a member announces itself with that key, so the whole
+// This file has the part of a lock-out that each trusted agent runs; lockout.go has the command.
+// The operator gives each of these agents the new key, and then tells one of them to switch. An
+// agent that expects a key also switches when a member announces itself with that key, so the whole
 // cluster follows the first agent within a few round trips.
 //
-// No agent ever accepts both keys. The holder of the old key could then list the new one, or install
-// a third one.
+// No agent ever accepts both keys. The holder of the old key could then list the new one, or
+// install a third one.
 
 // switchFanout is the number of members to which an agent announces itself when it has switched.
 // About one of nine million members is not chosen, and gets a packet from lockOut.confirm.
@@ -63,8 +63,8 @@ func (a *Agent) followSwitch(expected *Keyring) {
 	_ = a.switchTo(expected, "because another member uses it")
 }
 
-// switchTo makes the expected key the only one, and announces that to some members. It does not wait
-// for the keyring file, because a hung disk must not keep the old key in use.
+// switchTo makes the expected key the only one, and announces that to some members. It does not
+// wait for the keyring file, because a hung disk must not keep the old key in use.
 func (a *Agent) switchTo(expected *Keyring, why string) error {
 	_, err := a.do(a.ctx, command{run: func(l *loop, now time.Time) error {
 		if slices.Equal(a.Keyring().Primary(), expected.Primary()) {

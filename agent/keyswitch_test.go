@@ -179,7 +179,8 @@ func followIf(switches bool, a *Agent) {
 	}
 }
 
-// lateRequests is a transport that calls a function between opening a stream and sending its request.
+// lateRequests is a transport that calls a function between opening a stream and sending its
+// request.
 type lateRequests struct {
 	*memnet.Endpoint
 	onOpen atomic.Pointer[func()]
@@ -264,7 +265,8 @@ func TestSwitchDropsAPingOnAnOpenStream(t *testing.T) {
 	})
 }
 
-// The event loop is busy with the switch while the packet reader decrypts an event with the old key.
+// The event loop is busy with the switch while the packet reader decrypts an event with the old
+// key.
 func TestSwitchDropsAPacketInTheInbox(t *testing.T) {
 	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
 		trusted, excluded := w.expectingCluster(2)

@@ -68,9 +68,9 @@ const (
 // send the key to any member. Call it on one member.
 //
 // SwitchKey changes nothing if a named member has the key, if no other member expects it, if a name
-// is unknown, or if a member that does not expect the key is neither named nor has left. [ForceKeys]
-// overrides all but the first reason. The Messages of the result name the members that the error is
-// about. Once the agent has switched, SwitchKey finishes even if ctx ends.
+// is unknown, or if a member that does not expect the key is neither named nor has left.
+// [ForceKeys] overrides all but the first reason. The Messages of the result name the members that
+// the error is about. Once the agent has switched, SwitchKey finishes even if ctx ends.
 //
 // Failed of the result has the removed members, except those that had left and were not named,
 // which are in Left. The members in NotStored would have their old keys after a restart.
@@ -334,8 +334,9 @@ func (o *lockOut) judge(rings keystore.Rings) *KeyResult {
 // expel begins the removal of the named members from all lists. It prunes them and reports them as
 // dead, also directly to some ready members.
 //
-// A prune alone would wait for the failure detector, which takes longer the more members fall silent.
-// Each member checks the report with a ping, so one that has the key after all refutes both messages.
+// A prune alone would wait for the failure detector, which takes longer the more members fall
+// silent. Each member checks the report with a ping, so one that has the key after all refutes both
+// messages.
 func (o *lockOut) expel(names []string) error {
 	if len(names) == 0 {
 		return nil
@@ -367,8 +368,8 @@ func (o *lockOut) expel(names []string) error {
 	return err
 }
 
-// reportDead passes a dead message about a member to the failure detector, and returns that message.
-// It returns nil if the member is neither alive nor suspect there.
+// reportDead passes a dead message about a member to the failure detector, and returns that
+// message. It returns nil if the member is neither alive nor suspect there.
 func (l *loop) reportDead(now time.Time, name string) []byte {
 	m, isKnown := l.cluster.Detected(name)
 	if !isKnown || m.Status == swim.Dead || m.Status == swim.Left {
@@ -425,8 +426,8 @@ func (o *lockOut) present(isSelected func(name string) bool) []*Member {
 }
 
 // ask adds the key lists of members to rings, until all in open have responded. The query goes
-// directly to these members if they are few. Gossip takes long in a large cluster, and may not arrive
-// if most members are locked out.
+// directly to these members if they are few. Gossip takes long in a large cluster, and may not
+// arrive if most members are locked out.
 func (o *lockOut) ask(ctx context.Context, open []*Member, rings keystore.Rings) error {
 	awaited := make(map[string]bool)
 	for _, m := range open {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/sim/testutil"
+	"serf/swim"
 )
 
 func TestThousandMembersSwitchWithinFiveSeconds(t *testing.T) {
@@ -20,12 +21,7 @@ func TestThousandMembersSwitchWithinFiveSeconds(t *testing.T) {
 			testutil.Require(t, err)
 			agents = append(agents, w.start(i, w.withOldKey, func(c *Config) { c.Transport = endpoint }))
 		}
-		// In the second round, each member gets the whole list from the first.
-		for range 2 {
-			for _, a := range agents[1:] {
-				w.join(a, agents[0].LocalAddr().String())
-			}
-		}
+		w.introduce(agents)
 		trusted := agents[:n-1]
 		w.expect(trusted...)
 		w.lose(0.02)
@@ -42,4 +38,25 @@ func TestThousandMembersSwitchWithinFiveSeconds(t *testing.T) {
 			t.Error("want at most 5 s")
 		}
 	})
+}
+
+// introduce gives each agent a push/pull with all members. The gossip about a thousand joins would
+// take minutes of processor time.
+func (w *world) introduce(agents []*Agent) {
+	state := &swim.State{Join: true}
+	for _, a := range agents {
+		self, err := ask(w.t.Context(), a, func(l *loop, _ time.Time) (swim.MemberState, error) {
+			self, _ := l.cluster.Detected(a.name)
+			return self, nil
+		})
+		testutil.Require(w.t, err)
+		state.Members = append(state.Members, self)
+	}
+	for _, a := range agents {
+		_, err := a.do(w.t.Context(), command{run: func(l *loop, now time.Time) error {
+			return l.cluster.HandleState(now, swim.Accepted(a.accepted.Add(1)), state)
+		}})
+		testutil.Require(w.t, err)
+		testutil.Want(w.t, "members", len(a.Members()), len(agents))
+	}
 }

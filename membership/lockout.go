@@ -15,8 +15,8 @@ func (c *Cluster) SetKeyProof(proof string, end time.Time) { c.queries.SetKeyPro
 
 // DropQueries drops the queries that wait to be gossiped. It has no effects.
 //
-// Suppose that a host that is being locked out has asked all members to install a key of its own. If
-// this member passed that query on under the new key, members that have switched would obey it.
+// Suppose that a host that is being locked out has asked all members to install a key of its own.
+// If this member passed that query on under the new key, members that have switched would obey it.
 func (c *Cluster) DropQueries() { c.gossip.Clear(spread.Queries) }
 
 // Prune is ForceLeave with prune for a member that lacks the cluster's key. It does not count as a

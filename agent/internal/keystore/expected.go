@@ -13,7 +13,8 @@ import (
 	"serf/transport/envelope"
 )
 
-// This file holds the keys of a lock-out: the new one until the switch, and the old ones afterwards.
+// This file holds the keys of a lock-out: the new one until the switch, and the old ones
+// afterwards.
 
 const (
 	// expectTimeout limits the life of an abandoned key, whose holder could take the cluster over.
@@ -23,7 +24,8 @@ const (
 	proofMargin = time.Minute
 	// proofBytes is the length of a proof before it is encoded.
 	proofBytes = 12
-	// historyMax limits the remembered keys, because any member can install and remove keys in a loop.
+	// historyMax limits the remembered keys, because any member can install and remove keys in a
+	// loop.
 	historyMax = 4096
 )
 
@@ -83,8 +85,8 @@ func (h *keyHistory) find(key []byte) (isRevoked, isKnown bool) {
 	return isRevoked, isKnown
 }
 
-// Expect remembers the key to which the cluster is about to switch, for expectTimeout or until it is
-// in the keyring. It replaces an earlier expected key. Only the event loop may call it.
+// Expect remembers the key to which the cluster is about to switch, for expectTimeout or until it
+// is in the keyring. It replaces an earlier expected key. Only the event loop may call it.
 //
 // The key stays out of the keyring, because every member can list that.
 func (k *Store) Expect(key []byte) error {
@@ -152,8 +154,8 @@ func (k *Store) CheckSharing(key []byte, isRemoval bool) error {
 	return nil
 }
 
-// Epoch returns the number of switches. Call it before Ring, and drop what that has decrypted if the
-// number has changed since.
+// Epoch returns the number of switches. Call it before Ring, and drop what that has decrypted if
+// the number has changed since.
 func (k *Store) Epoch() uint64 { return k.epoch.Load() }
 
 // EndEpoch counts a switch that has replaced the keys in old. Call it after Apply.

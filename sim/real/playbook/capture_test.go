@@ -97,8 +97,8 @@ func (c *capture) decrypt(key []byte) (ofPackets, ofStreams []byte, _ error) {
 	return ofPackets, ofStreams, nil
 }
 
-// wantsKeyUnseen requires that a holder of oldKey cannot find newKey in a capture. The host must have
-// listed the keys, so that finding oldKey shows that the search works.
+// wantsKeyUnseen requires that a holder of oldKey cannot find newKey in a capture. The host must
+// have listed the keys, so that finding oldKey shows that the search works.
 func (s *site) wantsKeyUnseen(c *capture, oldKey, newKey string) {
 	s.t.Helper()
 	rawOld, err := base64.StdEncoding.DecodeString(oldKey)
