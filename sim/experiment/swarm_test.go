@@ -122,6 +122,7 @@ func TestTurnoversThatFailedKeepAllInvariants(t *testing.T) {
 		{1238, 5, "a private member returned from the snapshot after a second power cut"},
 		{1460, 5, "a departure from before a change of the clock counted as one that no member had seen"},
 		{2488, 11, "a member kept the age that it had presumed, although the cluster knew the real one"},
+		{5223, 6, "a member got a prune and its refutation only after a partition"},
 	} {
 		trial := DrawTrial(failed.seed, failed.hosts)
 		if out, err := trial.Run(); err != nil || out.Violation != nil || !trial.turnover {

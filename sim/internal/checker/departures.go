@@ -69,7 +69,7 @@ type departureHost struct {
 	hasJoined  bool          // in this run
 	isWitness  bool          // it has been running since the last agreement
 	keepsProof bool          // its snapshot and its clock are those of the last agreement
-	prunedAt   time.Duration // the latest prune, or 0
+	prunedAt   time.Duration // when the latest prune had spread, or 0
 	clockMoved time.Duration // since it last took part in an agreement
 
 	// The other fields are reset when the host starts.
@@ -127,13 +127,23 @@ func (c *Departures) See(s *Sight) error {
 	case SawForce:
 		c.hosts[s.Member].noteForce(s, c.isCalm)
 	case SawCalm:
-		c.isCalm = true
+		c.noteCalm(s.At)
 	case SawChanged:
 		if h.isWitness {
 			return c.checkWitness(s.Host, s.At)
 		}
 	}
 	return nil
+}
+
+func (c *Departures) noteCalm(now time.Duration) {
+	c.isCalm = true
+	for i := range c.hosts {
+		// A member that was cut off gets a prune, and its refutation, only when the faults end.
+		if h := &c.hosts[i]; h.prunedAt != 0 {
+			h.prunedAt = now
+		}
+	}
 }
 
 func (c *Departures) noteStart(h *departureHost, hasSnapshot bool) {
