@@ -49,7 +49,7 @@ func TestTracePageShowsWhatHasHappened(t *testing.T) {
 		{"crash at=5s for=10s", "faults", selectFaults, []string{"running,down,running", " is down."}},
 		{"leave at=5s for=10s", "faults", selectFaults, []string{"running,leaving,down", " is leaving."}},
 		{"crash at=5s for=10s", "faults", faultList, []string{"5.000 s to 15.000 s"}},
-		{"link at=5s for=10s zone=0 to-zone=1", "-zones=2 faults", faultList, []string{"to hosts [n0000"}},
+		{"link at=5s for=10s zone=1 to-zone=2", "-zones=2 faults", faultList, []string{"to hosts [n0000"}},
 		{"", "power-off", faultList, []string{" crash n0000"}},
 		{"freeze at=5s for=12s", "faults", useKeyboard, []string{"true"}},
 		{"", "idle", `document.querySelector("#scale").textContent + document.querySelector("#summary").textContent`,
