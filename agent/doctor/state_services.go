@@ -26,7 +26,10 @@ const (
 // checkServices reports what the tags of the members, and their changes, show about services.
 func (r *run) checkServices() {
 	members := r.Agent.View().Known()
-	r.checkWholeServices(verdict.Services(members))
+	for _, s := range verdict.Services(members) {
+		r.checkOffered(s)
+		r.checkLastRelease(s)
+	}
 	r.checkServicesOf(members, affectedOf(members))
 }
 

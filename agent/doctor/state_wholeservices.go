@@ -10,16 +10,6 @@ import (
 	"serf/agent/journal"
 )
 
-// checkWholeServices reports the services that no member offers, and then the last releases.
-func (r *run) checkWholeServices(services []verdict.Service) {
-	for _, s := range services {
-		r.checkOffered(s)
-	}
-	for _, s := range services {
-		r.checkLastRelease(s)
-	}
-}
-
 // checkOffered reports a service that no member offers, because operators have taken its servers
 // out. Servers that are down or have failed have their own findings.
 func (r *run) checkOffered(s verdict.Service) {
@@ -51,8 +41,9 @@ func (r *run) checkLastRelease(s verdict.Service) {
 	for _, release := range s.Installing {
 		r.ok("release", "%s", s.Describe(release))
 	}
-	remedy := fmt.Sprintf("this warning ends with the next release; to see what each server runs now: "+
-		"serf release -list -service=%s; see the manual: reference/release.md#a-release-goes-wrong",
+	remedy := fmt.Sprintf("this warning ends with the next release, even if that is of the wanted version; "+
+		"to see what each server runs now: serf release -list -service=%s; "+
+		"see the manual: reference/release.md#a-release-goes-wrong",
 		journal.ShellWord(s.Name))
 	warn := func(release verdict.Release, outcome string) {
 		text := fmt.Sprintf("the release of %s %s %s on %s",

@@ -19,18 +19,28 @@ type verdictCache struct {
 	mu      sync.Mutex
 	view    agent.RatedView
 	expires time.Time // zero: only with the view
-	verdict verdict.Verdict
+	members membersVerdict
 	// These depend only on view, and need the tags of all members, so they outlast expires.
 	ofView   verdict.Verdict
 	affected []*agent.Member
 	services []verdict.Service
 }
 
+// membersVerdict is the verdict without Config.LocalFindings.
+type membersVerdict struct {
+	verdict  verdict.Verdict // without concerns
+	concerns []verdict.Concern
+	// ofReleases are about a release that has failed. They can last for weeks, so they come last and
+	// do not hide a new problem.
+	ofReleases []verdict.Concern
+}
+
 // Verdict reports whether all is well with the members, services and releases. It is not ok if a
 // run would warn about them without testing the network. It requires Config.Agent, sends nothing,
 // and may be called concurrently.
 func (d *Doctor) Verdict() verdict.Verdict {
-	return d.membersVerdict().With(d.localConcerns())
+	m := d.judgeMembers()
+	return m.verdict.With(slices.Concat(m.concerns, d.localConcerns(), m.ofReleases))
 }
 
 // localSubjects says what the findings with an ID are about.
@@ -61,8 +71,8 @@ func (d *Doctor) localConcerns() (list []verdict.Concern) {
 	return list
 }
 
-// membersVerdict returns the verdict without Config.LocalFindings.
-func (d *Doctor) membersVerdict() verdict.Verdict {
+// judgeMembers returns the cached part of the verdict. Its lists must not be modified.
+func (d *Doctor) judgeMembers() membersVerdict {
 	c := &d.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,7 +80,7 @@ func (d *Doctor) membersVerdict() verdict.Verdict {
 	now := time.Now()
 	isSameView := view.View == c.view.View && view.Quality == c.view.Quality
 	if isSameView && (c.expires.IsZero() || now.Before(c.expires)) {
-		return c.verdict
+		return c.members
 	}
 	if !isSameView {
 		c.view = view
@@ -80,7 +90,9 @@ func (d *Doctor) membersVerdict() verdict.Verdict {
 	}
 	var checks []Check
 	r := &run{Config: d.cfg, started: now, access: d.cfg.Agent.ForDoctor(), collected: &checks}
-	r.checkWholeServices(c.services) // first, because the verdict quotes the first concern
+	for _, s := range c.services {
+		r.checkOffered(s) // first, because the verdict quotes the first concern
+	}
 	r.checkServicesOf(view.Known(), c.affected)
 	r.checkBalancers()
 	checks = append(checks, privateFindings(view)...)
@@ -88,12 +100,17 @@ func (d *Doctor) membersVerdict() verdict.Verdict {
 	if d.cfg.MemberFindings != nil {
 		checks = append(checks, d.cfg.MemberFindings(c.affected)...)
 	}
-	c.verdict = c.ofView.With(d.concerns(checks))
+	var ofReleases []Check
+	r.collected = &ofReleases
+	for _, s := range c.services {
+		r.checkLastRelease(s)
+	}
+	c.members = membersVerdict{c.ofView, d.concerns(checks), d.concerns(ofReleases)}
 	c.expires = time.Time{}
 	if len(checks) > 0 || len(c.affected) > 0 {
 		c.expires = now.Add(verdictAgeMax)
 	}
-	return c.verdict
+	return c.members
 }
 
 // privateFindings returns the findings about members that only this agent's snapshot names.

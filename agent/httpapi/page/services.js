@@ -116,14 +116,20 @@ function addServer(tally, m, service, state) {
     return;
   }
   tally.total++;
+  const steps = progress(m, service);
   if (m.status === 'failed') {
     tally.failed++;
+    addSteps(tally, m, { failed: steps.failed }); // that version may have taken its host down
     return;
   }
   tally[state]++;
   const release = m.tags[`release_${service}`] || m.tags.release || '';
   tally.releases.set(release, (tally.releases.get(release) ?? 0) + 1);
-  for (const [step, version] of Object.entries(progress(m, service))) {
+  addSteps(tally, m, steps);
+}
+
+function addSteps(tally, m, steps) {
+  for (const [step, version] of Object.entries(steps)) {
     if (!version) continue;
     const names = tally.progress[step];
     if (!names.has(version)) names.set(version, []);

@@ -24,7 +24,7 @@ type Service struct {
 	versions map[string]int // alive servers by their installed version
 }
 
-// Release is a version of a service, with the alive servers that announce it in one tag.
+// Release is a version of a service, with the servers that announce it in one tag.
 type Release struct {
 	Version string
 	Members []*agent.Member
@@ -48,14 +48,14 @@ func Services(members []*agent.Member) []Service {
 	return list
 }
 
-// notableServices returns the sorted names of the services that are not simply up on an alive
-// member, and of those that only members which have left announce.
+// notableServices returns the sorted names of the services that are not simply up on one of
+// their servers, and of those that only members which have left announce.
 func notableServices(members []*agent.Member) []string {
 	names := make(map[string]bool)
 	// offered saves the search for a server for each of the hosts that an autoscaler has removed.
 	offered := make(map[string]bool)
 	for _, m := range members {
-		isAffected := m.Status == agent.StatusAlive && !IsPlain(m)
+		isAffected := !hasLeft(m) && !IsPlain(m)
 		if !isAffected && !hasLeft(m) {
 			continue
 		}
@@ -91,6 +91,9 @@ func (s *Service) add(m *agent.Member) {
 		return
 	}
 	s.Servers++
+	progress := tags.Progress(s.Name)
+	// The version that has failed on a server may also have taken its host down.
+	s.Failed = withServer(s.Failed, progress.Failed, m)
 	if m.Status != agent.StatusAlive {
 		return
 	}
@@ -103,9 +106,7 @@ func (s *Service) add(m *agent.Member) {
 		s.Deploying = append(s.Deploying, m)
 	}
 	s.versions[tags[servicetag.Name(s.Name).VersionKey()]]++
-	progress := tags.Progress(s.Name)
 	s.Installing = withServer(s.Installing, progress.Installing, m)
-	s.Failed = withServer(s.Failed, progress.Failed, m)
 	s.Undone = withServer(s.Undone, progress.Undone, m)
 }
 

@@ -57,6 +57,7 @@ func TestUndoIsReportedOnlyWithoutAFailedServer(t *testing.T) {
 	}{
 		{[]string{undone, undone, failed}, 1, 0},
 		{[]string{undone, undone, up + "v1"}, 0, 1},
+		{[]string{up + "v1", "failed port_http=80 release_http=v1 failed_http=v2"}, 1, 0},
 		{[]string{"alive port_http=80 failed_http=3"}, 0, 0}, // a tag of the user
 	} {
 		s := Services(viewOf(tt.members...).Members)[0]

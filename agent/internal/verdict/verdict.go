@@ -44,25 +44,32 @@ type Verdict struct {
 	Concerns []Concern `json:"concerns,omitempty"`
 }
 
-// With returns v with more concerns. It is not OK if there are any.
+// With returns v with the given concerns, the most urgent first. It is not OK if there are any.
 func (v Verdict) With(concerns []Concern) Verdict {
 	if len(concerns) == 0 {
 		return v
 	}
+	// Members that share a warning have one concern each. If a release is undone on 300 servers,
+	// their concerns must not take the room of all other warnings.
+	var first, repeated []Concern
+	isSeen := make(map[string]bool)
+	for _, c := range concerns {
+		if isSeen[c.Text] {
+			repeated = append(repeated, c)
+		} else {
+			first = append(first, c)
+		}
+		isSeen[c.Text] = true
+	}
 	if v.Result == OK {
 		v.Result = Warn
-		v.Text = "Needs attention: " + concerns[0].Text
-		// Members that share a warning have one concern each, but the page lists the warning once.
-		texts := make(map[string]bool)
-		for _, c := range concerns {
-			texts[c.Text] = true
-		}
-		if len(texts) > 1 {
-			v.Text += " (and " + number(len(texts)-1) + " more)"
+		v.Text = "Needs attention: " + first[0].Text
+		if len(first) > 1 {
+			v.Text += " (and " + number(len(first)-1) + " more)"
 		}
 	}
-	room := min(len(concerns), concernsMax-len(v.Concerns))
-	v.Concerns = append(v.Concerns[:len(v.Concerns):len(v.Concerns)], concerns[:room]...)
+	all := slices.Concat(v.Concerns, first, repeated)
+	v.Concerns = all[:min(len(all), concernsMax)]
 	return v
 }
 
