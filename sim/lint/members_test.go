@@ -27,9 +27,8 @@ var withoutRemembered = map[string]string{
 	"they look for members that are present, or for their addresses": `
 		agent/keyswitch.go agent/lockout.go agent/publish.go agent/stats.go agent/rpc/rtts.go
 		agent/internal/advertise agent/internal/app agent/internal/joiner agent/internal/keystore
-		agent/internal/link agent/internal/verdict/verdict.go agent/shared/values
+		agent/internal/link agent/shared/values
 		agent/doctor/collect.go agent/doctor/state.go agent/doctor/state_balancers.go
-		agent/doctor/state_services.go agent/doctor/verdict.go
 		cmd/internal/daemon/discover cmd/internal/daemon/doctorrestart.go
 		cmd/internal/daemon/doctorstate.go cmd/internal/daemon/join.go
 		cmd/serf/keywarnings.go cmd/serf/leave.go cmd/serf/queryfilter.go cmd/serf/reachability.go

@@ -82,9 +82,10 @@ func (m *Monitor) addVersions(announced map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
 		service := servicetag.Name(name)
 		r := m.releases[name]
+		// If only one tag fits, failed_NAME gets the room when the revert has ended.
+		m.addTag(announced, service.RevertKey(), r.Reverting, "the web page does not show which version failed")
 		m.addTag(announced, service.FailedKey(), r.Failed, "the web page does not show that the release failed")
 		m.addTag(announced, service.UndoneKey(), r.Undone, "the web page does not show that the release was undone")
 		m.addTag(announced, service.InstallKey(), r.Installing, "the web page does not show which version is being installed")
-		m.addTag(announced, service.RevertKey(), r.Reverting, "the web page does not show which version failed")
 	}
 }

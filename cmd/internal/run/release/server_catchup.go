@@ -157,7 +157,7 @@ func (s *Server) startCatchUp(now time.Time) {
 	if s.isAlone() {
 		r.MinUp = 0
 	}
-	s.askForTurn(now, &job{kind: catchingUp, release: r})
+	s.askForTurn(now, &job{kind: catchingUp, release: r, hadLapsed: s.hasLapsed()})
 }
 
 func (s *Server) endCatchUp(now time.Time, r Result) {

@@ -95,7 +95,7 @@ type job struct {
 	isMarked, wasDown bool
 	skipsRevert       bool
 	mayBeBusy         bool // the server is down, and is marked only because of Check.mayBeBusy
-	hadLapsed         bool // before an undo, the version that it replaces has been down
+	hadLapsed         bool // before an undo or catch-up, the installed version has been down
 
 	hasRun       bool          // a script has begun
 	hasRunRecord bool          // that script installs the record

@@ -56,6 +56,14 @@ func TestSetbackIsAnnouncedUntilTheNextRelease(t *testing.T) {
 			b.install(2, ForLease)
 			undo(b)
 		}, tags{undone: "v2"}},
+		"the command is killed, and the version crashes": {func(b *bench) {
+			b.install(2, ForLease)
+			b.isBroken = true
+			b.awaitScript()
+			b.isBroken = false
+			b.ScriptEnded(b.now, "")
+			b.settle()
+		}, tags{failed: "v2"}},
 		"the command is killed": {func(b *bench) {
 			b.install(2, ForLease)
 			b.playScript("")
