@@ -29,6 +29,8 @@ const (
 	// A pass on another port is no substitute, because another site may have taken over the
 	// address.
 	cannotCheck = "the load balancer cannot check a server in place of its agent"
+	// Counting the failure would take down all servers whose page fails only for the check.
+	hasNotWorked = "a new agent has never seen the page behind the redirect work"
 	// The remedy is a longer -drain.
 	hidesQueue = "the check does not show that the queue outlasts -drain"
 )
@@ -70,6 +72,10 @@ var knownLimits = []knownLimit{
 		// others.
 		reason: cannotCheck, setups: "dropped", situations: "lb-agent-restarts",
 		sometimes: []fault{othersUnlisted, victimUnlisted},
+	},
+	{
+		reason: hasNotWorked, setups: "redirect", situations: "500+agent-restarts hang+agent-restarts",
+		always: []fault{victimStays},
 	},
 	{
 		reason: hidesQueue, setups: "static tcp", situations: "peak+good-release peak+release-crash",

@@ -178,7 +178,11 @@ func (s *matrixSite) releases(version string) {
 
 // releasesOrReverts is for a peak, in which a good version cannot be told from a slow one.
 func (s *matrixSite) releasesOrReverts(version string) {
-	s.release(version, map[int]string{0: version, 2: "v1"})
+	want := map[int]string{0: version}
+	if runsCode(s.siteSetup) { // no other check notices the peak
+		want[2] = "v1"
+	}
+	s.release(version, want)
 	s.sparesRequests()
 }
 

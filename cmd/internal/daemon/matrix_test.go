@@ -97,6 +97,8 @@ var listSituations = []matrixSituation{
 		only(bothRunCode),
 	row("agent-dies+peak", func(s *matrixSite) { s.agentDies().peak().allStay() }),
 	row("crash+agent-restarts", func(s *matrixSite) { s.breaks(appCrashed).agentRestarts().leavesWithin(9 * second) }),
+	row("500+agent-restarts", func(s *matrixSite) { s.breaks(appFails).agentRestarts().leavesWithin(9 * second) }).only(runsCode),
+	row("hang+agent-restarts", func(s *matrixSite) { s.breaks(appHangs).agentRestarts().leavesWithin(11 * second) }).only(runsCode),
 	row("lb-agent-restarts", func(s *matrixSite) { s.balancerRestarts().allStay() }),
 
 	row("peak", func(s *matrixSite) { s.peak().allStay() }),
@@ -128,6 +130,10 @@ var releaseSituations = []matrixSituation{
 	row("release-hang", func(s *matrixSite) { s.rejects("hangs", 1) }).only(runsCode),
 	row("release-500-later", func(s *matrixSite) { s.rejects("fails-later", 2) }).only(runsCode),
 	row("login+release-404", func(s *matrixSite) { s.rejects("lacks-page", 1) }).only(redirects).with(siteQuirks{hasLogin: true}),
+	row("slow-page+release-404", func(s *matrixSite) { s.rejects("lacks-page", 1) }).
+		only(redirects).with(siteQuirks{pageTime: 2500 * time.Millisecond}),
+	row("slow-page+good-release", func(s *matrixSite) { s.releases("v2") }).
+		only(redirects).with(siteQuirks{pageTime: 2500 * time.Millisecond}),
 	row("release+one-slow-check", func(s *matrixSite) { s.nextCheckIsSlow().allStayAnnounced() }).
 		only(hasScript).with(siteQuirks{hasLock: true}),
 

@@ -199,7 +199,7 @@ func (c *checker) test(ctx context.Context, t target) attempt.Result {
 	result := r.Result
 	if _, hasWorked := c.hasWorked.Load(t.service); hasWorked {
 		// The page behind a redirect is neither always slow nor wrong for this check.
-		result = r.Strict()
+		result = r.OfPage()
 	}
 	if result.IsUnreached() && c.accepts(ctx, t, result.Err) {
 		result.Kind = attempt.Failed

@@ -86,7 +86,7 @@ func TestWaitForAConnectionDependsOnTheTarget(t *testing.T) {
 	}
 }
 
-func TestStatus500BehindARedirectCountsOnceThePageHasWorked(t *testing.T) {
+func TestErrorBehindARedirectCountsOnceThePageHasWorked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &queuedServer{redirects: true}
 		checker := server.checker(t, "/")
@@ -99,5 +99,6 @@ func TestStatus500BehindARedirectCountsOnceThePageHasWorked(t *testing.T) {
 		testutil.Want(t, "stopped application", kindFor(502, false), attempt.Failed)
 		testutil.Want(t, "working page", kindFor(200, false), attempt.Passed)
 		testutil.Want(t, "afterwards", kindFor(500, false), attempt.Failed)
+		testutil.Want(t, "another site", kindFor(404, false), attempt.Failed)
 	})
 }

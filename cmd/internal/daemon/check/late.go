@@ -105,4 +105,5 @@ func (s *service) noteResponse(r Result) {
 		s.respondedAt = time.Now()
 		s.hangs = false
 	}
+	s.hasWorkedLate = s.hasWorkedLate || r.HasWorked()
 }

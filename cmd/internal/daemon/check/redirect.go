@@ -103,6 +103,9 @@ func (s *service) resolve(r Result) Result {
 		// The page has worked before, so the fault is not that of the check. A version that lacks
 		// the page must not be released.
 		return Result{Result: r.doubt}
+	case r.doubt.Kind == attempt.Failed && s.hasWorkedLate:
+		// The page is always slow, but it has not rejected the check before.
+		return Result{Result: r.doubt}
 	case r.isLate() && s.hangs:
 		// A page that is only slow would have responded by now.
 		return Result{Result: r.doubt}

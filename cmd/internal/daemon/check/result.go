@@ -34,6 +34,14 @@ func (r Result) Strict() attempt.Result {
 	return r.Result
 }
 
+// OfPage returns the result in which any failure behind the redirect counts.
+func (r Result) OfPage() attempt.Result {
+	if !r.doubt.HasPassed() {
+		return r.doubt
+	}
+	return r.Result
+}
+
 // isLate reports whether the page behind the redirect has timed out.
 func (r Result) isLate() bool { return r.doubt.Kind == attempt.Slow }
 

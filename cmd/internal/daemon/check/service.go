@@ -91,6 +91,8 @@ type service struct {
 	passedWith string
 	// hasWorked reports that an attempt has reached the path, and has passed there.
 	hasWorked bool
+	// hasWorkedLate is like hasWorked, but includes attempts that have passed after their limit.
+	hasWorkedLate bool
 	// hangs reports that a late attempt has ended attempt.BusyMax or more after respondedAt. The
 	// next pass clears it.
 	hangs bool
@@ -139,6 +141,7 @@ func (s *service) reset() {
 	s.against = 0
 	s.redirected = false
 	s.hasWorked = false
+	s.hasWorkedLate = false
 	s.hangs = false
 	s.last = Result{}
 	s.status = Status{Name: s.check.name, Reason: noResult}

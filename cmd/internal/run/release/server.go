@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"serf/cmd/internal/daemon/check/attempt"
 )
 
 const (
@@ -145,8 +147,11 @@ func (s *Server) Observe(now time.Time, h Host) {
 	if h.Check.mayBeBusy() || s.host.Check.mayBeBusy() {
 		s.busyAt = now
 	}
+	// The first of the two passes that end an outage also moves DownAt, and both can come between
+	// two observations.
+	hasJustRecovered := s.isStillBusy() && h.Check.Failure == attempt.Passed
 	s.host = h
-	if s.isStillBusy() {
+	if s.isStillBusy() || hasJustRecovered {
 		s.uptime.excusedAt = h.Check.DownAt
 	}
 	s.uptime.observe(now, h.Check)

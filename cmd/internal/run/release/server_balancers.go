@@ -130,9 +130,9 @@ func (s *Server) awaitReadiness(now time.Time) {
 // awaitDrain lets the job go on when -drain has passed since the last confirmation.
 func (s *Server) awaitDrain(now time.Time) {
 	j, c := s.job, &s.job.balancers
-	isBroken := s.host.Check.failsSince(time.Time{}) && !s.host.Check.mayBeBusy()
-	if j.mayBeBusy && !j.hasRun && isBroken {
-		// It has turned out to hang, so its fix needs neither a load balancer nor a revert.
+	if j.mayBeBusy && !j.hasRun && s.host.Check.Failure == attempt.Hung {
+		// It has turned out to hang, so its fix needs neither a load balancer nor a revert. An error
+		// does not prove that: in a peak, a proxy gives status 502 for a full listen queue.
 		j.wasDown = true
 		j.skipsRevert = true
 	}

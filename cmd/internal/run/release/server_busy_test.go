@@ -25,6 +25,18 @@ func TestBusyServerRevertsButAHungOneDoesNot(t *testing.T) {
 	}
 }
 
+func TestOneErrorInItsDrainDoesNotKeepABusyServerFromReverting(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.failFor(attempt.Slow)
+	b.startDrain(releaseOf(2))
+	b.failure = attempt.Refused
+	b.run(sec)
+	b.failure = attempt.Slow
+	b.playScript("exit status 1")
+	b.until(func() bool { return len(b.scripts) > 1 || len(b.finished) > 0 })
+	want(t, "the scripts", b.scripts, []string{"v2", "v1"})
+}
+
 func TestServerThatTurnsOutToHangNeedsNoConfirmation(t *testing.T) {
 	b := newBalancedBench(t, installedState(1))
 	b.failFor(attempt.Slow)
@@ -62,6 +74,7 @@ func TestTimeoutsAfterTheTrialAreExcusedOnlyIfTheServerWasBusy(t *testing.T) {
 		b.run(10 * sec)
 		want(t, name+": Starting", b.status().Starting, c.isExcused)
 		b.isBroken = false
+		b.host.Check.DownAt = b.now.Add(tick / 2) // a first pass that no observation has seen
 		b.run(sec)
 		want(t, name+": Lapsed", b.status().Lapsed, !c.isExcused)
 	}
