@@ -139,6 +139,34 @@ func TestPrunedFleetStaysPrunedForAHostThatWasOff(t *testing.T) {
 	}
 }
 
+func TestOldSnapshotDoesNotSpreadDuringAnUpgrade(t *testing.T) {
+	s := newSite(t, 4, withoutWatch)
+	older, upgraded, ci, pruned := s.hosts[0], s.hosts[1], s.hosts[2], s.hosts[3]
+	s.stop(ci)
+	s.kill(pruned)
+	s.prune(older, pruned)
+	s.restart(older, upgraded)
+	s.options = nil
+	s.restart(upgraded, older)
+	s.boot(ci, upgraded)
+	s.run(5 * time.Second)
+	s.wantDeparted("after the return", "", upgraded, ci)
+}
+
+func TestNewHostDoesNotHideAFailureDuringAnUpgrade(t *testing.T) {
+	s := newSite(t, 3, withoutWatch)
+	older, upgraded := s.hosts[0], s.hosts[1]
+	s.kill(s.hosts[2])
+	s.run(time.Minute)
+	s.options = nil
+	canary := s.addHost()
+	s.boot(canary, older)
+	s.run(time.Minute)
+	s.restart(upgraded, older)
+	upgraded.join(canary)
+	s.wantDeparted("after its upgrade", "n2 failed", upgraded)
+}
+
 func TestPrivateMemberDoesNotReturnAfterAPowerCut(t *testing.T) {
 	s := newSite(t, 3, withoutWatch)
 	seed, upgraded, pruned := s.hosts[0], s.hosts[1], s.hosts[2]

@@ -100,8 +100,7 @@ func (t *Table) MergeHandover(now int64, s *PushPull) (ask string) {
 	case errors.Is(err, errNoHandover) || t.cfg.HashiCorp:
 		t.compareNames(now, s)
 		if !t.memory.isCurrent {
-			// The peer has decided what is listed, so the snapshot must not replace any list.
-			own.origin = noOrigin
+			own.origin = t.originOfPeer()
 		}
 		t.keepWatch(now, own)
 	case err != nil:
@@ -188,6 +187,10 @@ func (t *Table) takeList(now int64, own watch, peer handover) {
 			// The peer's watch has known the member, so it was pruned or has expired.
 			t.forget(x.member.Name)
 			t.removals.add(x.member.Name)
+			continue
+		}
+		if peer.watch.origin.watch == peerWithoutWatch && own.hasBegun() && !x.isPrivate {
+			// During an upgrade, the first new agent may never have known a member that older ones list.
 			continue
 		}
 		// The peer may only have forgotten the member, which may still be booting.

@@ -46,6 +46,18 @@ type origin struct {
 
 var noOrigin = origin{at: longAgo}
 
+// peerWithoutWatch is origin.watch if HashiCorp Serf or an older release has decided what is listed.
+// No watch has this number, because theirs are odd.
+const peerWithoutWatch = 2
+
+// originOfPeer returns the origin of a list that a peer without a watch has decided. Such a peer may
+// have forgotten members, so the list covers no time. But a snapshot from before its last prune has
+// an earlier Lamport time, and cannot bring the pruned members back.
+func (t *Table) originOfPeer() origin {
+	ltime := snapshot.ClockRecord(snapshot.RecordClock, t.clock).LTime
+	return origin{at: -ageMax, ltime: ltime, watch: peerWithoutWatch}
+}
+
 func (w watch) hasBegun() bool { return w.id != 0 }
 
 // isSame reports whether two members continue one watch.
@@ -91,7 +103,7 @@ func (w watch) isOlder(other watch) bool {
 // later must replace its list.
 func (w watch) lacks(o origin, now int64) bool {
 	switch {
-	case o.at == longAgo || !w.isNew(now):
+	case o.at == longAgo || o.watch == peerWithoutWatch || !w.isNew(now):
 		return false
 	case w.continues(o) || o.at+watchSlack >= w.since:
 		// The list is from the time of w, so its agent has only restarted or was cut off.
