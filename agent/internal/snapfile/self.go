@@ -40,7 +40,7 @@ func PreviousAddrs(path string, rejoin bool) (own netip.Addr, others []netip.Add
 	defer f.Close()
 	state, _ := snapshot.Replay(f, rejoin)
 	r := state.Recovered()
-	for _, m := range r.Alive {
+	for _, m := range slices.Concat(r.Alive, r.Failed, r.Gone) {
 		if m.Name == r.Node {
 			own = m.Addr.Addr()
 		} else {
