@@ -11,16 +11,14 @@ import (
 	"serf/membership"
 )
 
-// ForClients is an agent that acts for the clients of a listener. Unlike a program that calls
+// forClients is an agent that acts for the clients of a listener. Unlike a program that calls
 // [Agent.Join], such a client cannot know whether the agent has joined. For up to 2 s after the
 // start, its requests therefore wait for the first attempt to join.
-//
-// ForClients is for the packages of this module only. It may change in any release.
-type ForClients struct{ Agent *Agent }
+type forClients struct{ Agent *Agent }
 
 // UserEvent is like [Agent.UserEvent], but waits for the first attempt to join. It returns
 // [ErrClosed] if the agent stops meanwhile.
-func (c ForClients) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
+func (c forClients) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
 	a := c.Agent
 	next, err := a.firstJoin.Wait(ctx)
 	defer next()
@@ -30,9 +28,9 @@ func (c ForClients) UserEvent(ctx context.Context, name string, payload []byte, 
 	return a.UserEvent(ctx, name, payload, coalesce)
 }
 
-// Query is like [Agent.Query], but waits like [ForClients.UserEvent]. A ping does not wait, and
+// Query is like [Agent.Query], but waits like [forClients.UserEvent]. A ping does not wait, and
 // also works with a doubtful view, which the listener must report to its client.
-func (c ForClients) Query(ctx context.Context, p QueryParams) (*Query, error) {
+func (c forClients) Query(ctx context.Context, p QueryParams) (*Query, error) {
 	a := c.Agent
 	// "serf reachability" compares the acks with the members that it has read before its ping.
 	if p.Name != eventbus.QueryPing {
@@ -46,28 +44,32 @@ func (c ForClients) Query(ctx context.Context, p QueryParams) (*Query, error) {
 }
 
 // UpdateTags is like [Agent.UpdateTags], but the snapshot keeps the drains in set.
-func (c ForClients) UpdateTags(ctx context.Context, set map[string]string, remove []string) error {
+func (c forClients) UpdateTags(ctx context.Context, set map[string]string, remove []string) error {
 	return c.Agent.updateTags(ctx, set, remove, set)
 }
 
+// ListKeys is like [Agent.ListKeys], but also works with a doubtful view, which the listener must
+// report to its client.
+func (c forClients) ListKeys(ctx context.Context) (*KeyResult, error) { return c.Agent.listKeys(ctx) }
+
 // InstallKey is [Agent.InstallKey] with the options of a client's request.
-func (c ForClients) InstallKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
+func (c forClients) InstallKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
 	return c.Agent.changeKeys(ctx, "key installation", key, "", (*membership.Cluster).InstallKey, o)
 }
 
 // UseKey is [Agent.UseKey] with the options of a client's request.
-func (c ForClients) UseKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
+func (c forClients) UseKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
 	return c.Agent.changeKeys(ctx, "primary key change", key, eventbus.QueryUseKey, (*membership.Cluster).UseKey, o)
 }
 
 // RemoveKey is [Agent.RemoveKey] with the options of a client's request.
-func (c ForClients) RemoveKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
+func (c forClients) RemoveKey(ctx context.Context, key string, o keyop.Options) (*KeyResult, error) {
 	return c.Agent.changeKeys(ctx, "key removal", key, eventbus.QueryRemoveKey, (*membership.Cluster).RemoveKey, o)
 }
 
 // ForceLeave is like [Agent.ForceLeave]. Instead of waiting for the first attempt to join, it
 // returns [ErrDoubtfulView] unless the snapshot names the member.
-func (c ForClients) ForceLeave(ctx context.Context, node string, prune bool) error {
+func (c forClients) ForceLeave(ctx context.Context, node string, prune bool) error {
 	a := c.Agent
 	isEarly := a.isJoining() && a.firstJoin.Holds()
 	if isEarly && !slices.Contains(a.former, node) {
@@ -82,7 +84,7 @@ func (c ForClients) ForceLeave(ctx context.Context, node string, prune bool) err
 }
 
 // KeySwitchedAt returns when the agent has last switched its key, or the zero time.
-func (c ForClients) KeySwitchedAt() time.Time {
+func (c forClients) KeySwitchedAt() time.Time {
 	if at := c.Agent.keySwitchedAt.Load(); at != nil {
 		return *at
 	}
@@ -90,7 +92,7 @@ func (c ForClients) KeySwitchedAt() time.Time {
 }
 
 // Removals returns the latest members whose leave no view shows.
-func (c ForClients) Removals() *membership.Removals { return c.Agent.removals.Load() }
+func (c forClients) Removals() *membership.Removals { return c.Agent.removals.Load() }
 
 // repeatForceLeave announces a force-leave of a member of the snapshot after the first attempt to
 // join. The request cannot fail instead, because the survivor of a cluster of two needs it.

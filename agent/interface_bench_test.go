@@ -71,7 +71,7 @@ func timed(name string, call func(context.Context, *Agent) error) timedCall {
 // timedGossip describes a call that only queues a message.
 func timedGossip(name string, call func(context.Context, *Agent) error) timedCall {
 	return timedCall{name, func(t *standin.Timer, a *Agent) func() error {
-		return t.Paced(ForCompat{a}.Stats, timed(name, call).prepare(t, a))
+		return t.Paced(inside{a}.SerfStats, timed(name, call).prepare(t, a))
 	}}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/agent/internal/link"
+	"serf/agent/shared/access"
 	"serf/agent/shared/runlink"
 	"serf/sim/testutil"
 	"serf/swim"
@@ -228,11 +229,11 @@ func TestSwitchDropsARunOnAnOpenStream(t *testing.T) {
 	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
 		trusted, excluded := w.pairWithLateRequests(switches, func(*Agent) bool { return true })
 		var hasRun atomic.Bool
-		trusted.ForRuns().Serve(func(context.Context, runlink.Request) []byte {
+		access.To(trusted).Runs().Serve(func(context.Context, runlink.Request) []byte {
 			hasRun.Store(true)
 			return []byte("ok")
 		})
-		_, _ = excluded.ForRuns().Exchange(w.t.Context(), addr(1), []byte("run")) // it cannot read a reply
+		_, _ = access.To(excluded).Runs().Exchange(w.t.Context(), addr(1), []byte("run")) // it cannot read a reply
 		return hasRun.Load()
 	})
 }
@@ -240,11 +241,11 @@ func TestSwitchDropsARunOnAnOpenStream(t *testing.T) {
 func TestSwitchDropsAReplyOnAnOpenStream(t *testing.T) {
 	withAndWithoutSwitch(t, func(w *world, switches bool) bool {
 		trusted, excluded := w.expectingCluster(2)
-		excluded.ForRuns().Serve(func(context.Context, runlink.Request) []byte {
+		access.To(excluded).Runs().Serve(func(context.Context, runlink.Request) []byte {
 			followIf(switches, trusted[0])
 			return []byte("ok")
 		})
-		_, err := trusted[0].ForRuns().Exchange(w.t.Context(), addr(2), []byte("run"))
+		_, err := access.To(trusted[0]).Runs().Exchange(w.t.Context(), addr(2), []byte("run"))
 		return err == nil
 	})
 }

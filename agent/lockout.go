@@ -75,11 +75,11 @@ const (
 // Failed of the result has the removed members, except those that had left and were not named,
 // which are in Left. The members in NotStored would have their old keys after a restart.
 func (a *Agent) SwitchKey(ctx context.Context, without ...string) (*KeyResult, error) {
-	return ForClients{a}.SwitchKey(ctx, without, keyop.Of(ctx).Force)
+	return forClients{a}.SwitchKey(ctx, without, keyop.Of(ctx).Force)
 }
 
 // SwitchKey is [Agent.SwitchKey] with the options of a client's request.
-func (c ForClients) SwitchKey(ctx context.Context, without []string, force bool) (*KeyResult, error) {
+func (c forClients) SwitchKey(ctx context.Context, without []string, force bool) (*KeyResult, error) {
 	o := lockOut{agent: c.Agent, key: c.Agent.keys.Expected(), named: make(map[string]bool)}
 	if o.key == nil {
 		return nil, errNotExpected
@@ -97,7 +97,7 @@ func (c ForClients) SwitchKey(ctx context.Context, without []string, force bool)
 }
 
 // ExpectKey is [Agent.ExpectKey].
-func (c ForClients) ExpectKey(ctx context.Context, key string) error {
+func (c forClients) ExpectKey(ctx context.Context, key string) error {
 	return c.Agent.ExpectKey(ctx, key)
 }
 

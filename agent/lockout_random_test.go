@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/shared/access"
 	"serf/agent/shared/runlink"
 	"serf/eventbus"
 	"serf/sim/testutil"
@@ -77,7 +78,7 @@ func (x *lockOutTrial) startCluster() {
 	agents := x.cluster(n, x.configure)
 	x.trusted, x.excluded = agents[:trusted:trusted], agents[trusted:]
 	for _, a := range agents {
-		a.ForRuns().Serve(installVersion)
+		access.To(a).Runs().Serve(installVersion)
 	}
 	for _, a := range x.trusted {
 		x.watch(a)
@@ -165,7 +166,7 @@ func (x *lockOutTrial) keepReleasing(agents []*Agent) {
 	for i := 0; sleepUnlessDone(x.ctx, 100*time.Millisecond); i++ {
 		server := agents[(len(agents)-1)*(i+1)%len(agents)] // the excluded ones come first
 		_ = server.SetTags(x.ctx, map[string]string{"deploying_http": "v2"})
-		_, _ = agents[0].ForRuns().Exchange(x.ctx, server.LocalAddr(), []byte("v2"))
+		_, _ = access.To(agents[0]).Runs().Exchange(x.ctx, server.LocalAddr(), []byte("v2"))
 		_ = server.SetTags(x.ctx, map[string]string{"release_http": "v2"})
 	}
 }

@@ -44,12 +44,12 @@ func (h *drainHost) restart(change ...func(*Config)) {
 func (h *drainHost) drain() {
 	h.t.Helper()
 	set := map[string]string{"drain_http": "disk", "note": "x"}
-	testutil.Require(h.t, ForClients{Agent: h.agent}.UpdateTags(h.t.Context(), set, nil))
+	testutil.Require(h.t, forClients{Agent: h.agent}.UpdateTags(h.t.Context(), set, nil))
 }
 
 func (h *drainHost) undrain() {
 	h.t.Helper()
-	testutil.Require(h.t, ForClients{Agent: h.agent}.UpdateTags(h.t.Context(), nil, []string{"drain_http"}))
+	testutil.Require(h.t, forClients{Agent: h.agent}.UpdateTags(h.t.Context(), nil, []string{"drain_http"}))
 }
 
 func (h *drainHost) wantTags(when string, want map[string]string) {
@@ -82,7 +82,7 @@ func TestDrainOutlastsARestartWithoutATagsFile(t *testing.T) {
 func TestDrainOfTheConfigurationEndsWithIt(t *testing.T) {
 	withDrainHost(t, func(h *drainHost) {
 		h.restart(func(c *Config) { c.Cluster.Tags = map[string]string{"drain_http": "move"} })
-		testutil.Require(t, ForClients{Agent: h.agent}.UpdateTags(h.t.Context(), map[string]string{"a": "b"}, nil))
+		testutil.Require(t, forClients{Agent: h.agent}.UpdateTags(h.t.Context(), map[string]string{"a": "b"}, nil))
 		h.restart()
 		h.wantTags("without the setting", nil)
 	})

@@ -20,7 +20,7 @@ func TestReadsDoNotWakeTheEventLoop(t *testing.T) {
 		w.pass(time.Minute)
 		before := a.stats.iterations.Load()
 		testutil.Want(t, "members", a.Stats()["serf"]["members"], "2")
-		testutil.WantEqual(t, "stats for compat", ForCompat{a}.Stats(), a.Stats()["serf"])
+		testutil.WantEqual(t, "stats for compat", inside{a}.SerfStats(), a.Stats()["serf"])
 		for _, member := range []string{"n1", "n2"} {
 			_, known := a.Coordinate(member)
 			testutil.Want(t, "coordinate of "+member, known, true)

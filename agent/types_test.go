@@ -28,23 +28,16 @@ func TestSignaturesNameNoOtherPackageOfModule(t *testing.T) {
 	}
 }
 
-// exportedSignatures returns the types of functions and methods, and all types except aliases. It
-// omits the types and methods that are not for programs.
+// exportedSignatures returns the types of functions and methods, and all types except aliases.
 func exportedSignatures(p *doc.Package) map[string]ast.Expr {
-	const notForPrograms = "for the packages of this module only"
 	signatures := make(map[string]ast.Expr)
 	add := func(functions []*doc.Func) {
 		for _, f := range functions {
-			if !strings.Contains(f.Doc, notForPrograms) {
-				signatures[strings.TrimSpace(f.Recv+" "+f.Name)] = f.Decl.Type
-			}
+			signatures[strings.TrimSpace(f.Recv+" "+f.Name)] = f.Decl.Type
 		}
 	}
 	add(p.Funcs)
 	for _, typ := range p.Types {
-		if strings.Contains(typ.Doc, notForPrograms) {
-			continue
-		}
 		add(typ.Funcs)
 		add(typ.Methods)
 		if spec := typ.Decl.Specs[0].(*ast.TypeSpec); !spec.Assign.IsValid() {

@@ -80,9 +80,6 @@ func (a *Agent) checkValues(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// ForValues is for the packages of this module only. It may change in any release.
-func (a *Agent) ForValues() *values.Store { return a.values }
-
 // openValues reads the values of the previous run, and passes them to cluster. The cluster is new,
 // so it cannot have stopped.
 func (a *Agent) openValues(cfg *Config, link *runlink.Values, cluster *membership.Cluster) {

@@ -21,6 +21,7 @@ import (
 	"serf/agent"
 	"serf/agent/internal/diag"
 	"serf/agent/journal"
+	"serf/agent/shared/access"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"
@@ -128,7 +129,7 @@ func TestLargeClusterIsTestedInPart(t *testing.T) {
 
 func TestAgentsCallBackOnlyMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		access := start(t, 3, new(atomic.Value))[0].ForDoctor()
+		inspector := access.To(start(t, 3, new(atomic.Value))[0]).Doctor()
 		for _, c := range []struct {
 			request diag.Request
 			name    string
@@ -143,7 +144,7 @@ func TestAgentsCallBackOnlyMembers(t *testing.T) {
 			{diag.WantPacket, "other", address(9), ""},
 		} {
 			ping := diag.Ping(&swim.Ping{Source: c.addr, SourceNode: []byte(c.name)}, c.request, 0)
-			if r := access.Exchange(t.Context(), there, ping, false); r.Report == nil || r.Report.Callback != c.want {
+			if r := inspector.Exchange(t.Context(), there, ping, false); r.Report == nil || r.Report.Callback != c.want {
 				t.Errorf("%+v: got %+v", c, r.Report)
 			}
 		}

@@ -16,6 +16,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
+	"serf/agent/shared/access"
 	"serf/eventbus"
 	"serf/sim/testutil"
 	"serf/swim"
@@ -98,16 +99,17 @@ func TestWornKeyDependsOnTheNumberOfMembers(t *testing.T) {
 func TestMissedEventsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agents := start(t, 2, new(atomic.Value))
-		a, access := agents[0], agents[0].ForDoctor()
+		a := agents[0]
+		inspector := access.To(a).Doctor()
 		<-time.After(time.Minute)
-		checkState(t, a, access, "", "")
+		checkState(t, a, inspector, "", "")
 		// No member has the events before this one, as after a crash of their sender.
 		event := eventbus.AppendUser([]byte{byte(swim.TypeUser)}, &eventbus.UserMessage{LTime: 5, Name: []byte("deploy")})
-		if err := agents[1].ForDoctor().Send(here, event); err != nil {
+		if err := access.To(agents[1]).Doctor().Send(here, event); err != nil {
 			t.Fatal(err)
 		}
 		<-time.After(time.Minute)
-		checkState(t, a, access, "", "warn events: .* ago, this agent found that it had missed user events.*events_missed")
+		checkState(t, a, inspector, "", "warn events: .* ago, this agent found that it had missed user events.*events_missed")
 		if got := a.Stats()["trouble"]["events_missed"]; got != "4" {
 			t.Errorf("got events_missed %q, want 4", got)
 		}
@@ -126,14 +128,14 @@ func TestSnapshotErrorIsReportedUntilCorrected(t *testing.T) {
 		path := filepath.Join(dir, "snapshot")
 		must(os.Mkdir(dir, 0o755))
 		a := start(t, 1, new(atomic.Value), func(c *agent.Config) { c.SnapshotPath = path })[0]
-		checkState(t, a, a.ForDoctor(), path, "")
+		checkState(t, a, access.To(a).Doctor(), path, "")
 		must(os.RemoveAll(dir))
 		must(a.UserEvent(t.Context(), "deploy", nil, false))
 		<-time.After(2 * recentlyMax)
-		checkState(t, a, a.ForDoctor(), path, "fail files: the snapshot cannot be written: .*"+regexp.QuoteMeta(path)+".*")
+		checkState(t, a, access.To(a).Doctor(), path, "fail files: the snapshot cannot be written: .*"+regexp.QuoteMeta(path)+".*")
 		must(os.Mkdir(dir, 0o755))
 		<-time.After(2 * recentlyMax)
-		checkState(t, a, a.ForDoctor(), path, "")
+		checkState(t, a, access.To(a).Doctor(), path, "")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/verdict"
+	"serf/agent/shared/access"
 )
 
 // verdictAgeMax is how long a verdict is reused if time alone can change it, as during a deploy
@@ -89,7 +90,7 @@ func (d *Doctor) judgeMembers() membersVerdict {
 		c.services = verdict.Services(view.Known())
 	}
 	var checks []Check
-	r := &run{Config: d.cfg, started: now, access: d.cfg.Agent.ForDoctor(), collected: &checks}
+	r := &run{Config: d.cfg, started: now, access: access.To(d.cfg.Agent).Doctor(), collected: &checks}
 	for _, s := range c.services {
 		r.checkOffered(s) // first, because the verdict quotes the first concern
 	}

@@ -17,6 +17,7 @@ import (
 	"serf/agent/doctor"
 	"serf/agent/internal/control"
 	"serf/agent/rpc"
+	"serf/agent/shared/access"
 	"serf/sim/testutil"
 	"serf/transport/envelope"
 )
@@ -68,7 +69,7 @@ func serveBoth(t *testing.T, a *agent.Agent, role auth.Role) listeners {
 		t.Fatal(err)
 	}
 	server := rpc.NewServer(rpc.ForAgent(a), rpc.ServerConfig{
-		Tokens: tokens, Doctor: brokenDoctor{}, Values: a.ForValues(),
+		Tokens: tokens, Doctor: brokenDoctor{}, Values: access.To(a).Values(),
 		LoginTimeout: testutil.HangTimeout, WriteTimeout: testutil.HangTimeout,
 	})
 	ln := listen(t, "127.0.0.1:0")
@@ -81,7 +82,7 @@ func serveBoth(t *testing.T, a *agent.Agent, role auth.Role) listeners {
 	t.Cleanup(func() { _ = client.Close() })
 	return listeners{client, serve(t, nil, func(c *Config) {
 		c.Agent, c.Backend, c.Doctor = a, rpc.ForAgent(a), brokenDoctor{}
-		c.Tokens, c.OperatorToken, c.Values = tokens, "", a.ForValues()
+		c.Tokens, c.OperatorToken, c.Values = tokens, "", access.To(a).Values()
 	})}
 }
 

@@ -53,8 +53,6 @@ var stableNames = map[string][]string{
 
 // changeableParts are the types, fields and methods of stable packages that exist only for this module.
 var changeableParts = []string{
-	"agent.Agent.ForDoctor", "agent.Agent.ForRuns", "agent.Agent.ForValues",
-	"agent.ForClients", "agent.ForCompat",
 	"membership.Config.Shared", "membership.Config.Populated", "membership.Config.Recovered",
 	"membership.Config.SnapshotEnabled",
 	"swim.Config.Directory", "swim.Config.Population", "swim.Config.Variant",

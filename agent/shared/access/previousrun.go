@@ -1,8 +1,4 @@
-// Package lastrun lets the configuration consult what the agent's previous run has stored, before
-// the agent starts. The packages that own those files are internal.
-//
-// Its API is not stable.
-package lastrun
+package access
 
 import (
 	"net/netip"
@@ -11,9 +7,11 @@ import (
 	"serf/agent/internal/snapfile"
 )
 
-// Addr returns the address that the writer of a snapshot announced last. It is invalid if the file
+// PreviousAddr returns the address that the writer of a snapshot announced last. It is invalid if the file
 // does not have one.
-func Addr(snapshot string, rejoin bool) netip.Addr { return snapfile.PreviousAddr(snapshot, rejoin) }
+func PreviousAddr(snapshot string, rejoin bool) netip.Addr {
+	return snapfile.PreviousAddr(snapshot, rejoin)
+}
 
 // IsNewKey reports whether the agent of a keyring file has neither used key nor been started with
 // it. isKnown is false if the agent has no record of its configured key.

@@ -16,6 +16,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/agenttest"
+	"serf/agent/shared/access"
 	"serf/agent/shared/file"
 	. "serf/agent/shared/values"
 	"serf/membership/valuetable"
@@ -90,7 +91,7 @@ func (s *site) start(i int, changes ...func(*agent.Config)) *host {
 	if i > 0 {
 		cfg.Seeds = []string{s.Addr(0)}
 	}
-	cfg.OnStart = func(a *agent.Agent) { h.Store, h.agent = a.ForValues(), a }
+	cfg.OnStart = func(a *agent.Agent) { h.Store, h.agent = access.To(a).Values(), a }
 	for _, change := range changes {
 		change(&cfg)
 	}

@@ -19,6 +19,7 @@ import (
 	"serf/agent/doctor"
 	"serf/agent/journal"
 	"serf/agent/rpc"
+	"serf/agent/shared/access"
 	"serf/agent/shared/values"
 	"serf/cmd/internal/daemon/check"
 	"serf/cmd/internal/daemon/config"
@@ -260,7 +261,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 		a.agent = member
 		a.startSamples()
 		a.startHandlers()
-		a.values = member.ForValues()
+		a.values = access.To(member).Values()
 	}
 	if _, err := agent.Start(cfg); err != nil {
 		a.checks.Close()

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strconv"
 
-	"serf/agent"
 	"serf/agent/auth"
 	"serf/agent/journal"
 	"serf/agent/rpc"
+	"serf/agent/shared/access"
 	"serf/membership"
 )
 
@@ -52,7 +52,7 @@ func (a *agentProcess) serveRPC() error {
 		Left:         a.onLeft,
 		Doctor:       a.doctor,
 		Values:       a.values,
-		LockOut:      agent.ForClients{Agent: a.agent},
+		LockOut:      access.To(a.agent).Clients(),
 		RelayRun:     a.runs.RelayForClient,
 		OnGarbage:    collectGarbage,
 		OnRefusal:    a.handlers.NoteRefusal,

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"serf/agent"
+	"serf/agent/shared/access"
 	"serf/agent/shared/file"
-	"serf/agent/shared/lastrun"
 	"serf/transport/envelope"
 )
 
@@ -46,7 +46,7 @@ func (c Config) LoadKeys(key []byte) (keys [][]byte, create bool, err error) {
 	}
 	remedy := fmt.Sprintf("to use the configured key, delete %s once serf keys -rotate has distributed the key to the other "+
 		"members; otherwise restore the cluster's key", c.KeyringFile)
-	switch isNew, isKnown := lastrun.IsNewKey(c.KeyringFile, key); {
+	switch isNew, isKnown := access.IsNewKey(c.KeyringFile, key); {
 	case isNew:
 		return nil, false, withHints(errors.New("the configured encryption key is new and is not in the keyring file"), remedy)
 	case !isKnown && !c.EncryptKeySeeds:
@@ -63,7 +63,7 @@ func (c Config) NoteKey(key []byte) error {
 	if c.KeyringFile == "" {
 		return nil
 	}
-	return lastrun.NoteKey(c.KeyringFile, key)
+	return access.NoteKey(c.KeyringFile, key)
 }
 
 // exists reports whether path exists, even if it cannot be examined.

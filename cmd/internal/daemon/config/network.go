@@ -7,8 +7,8 @@ import (
 	"net/netip"
 	"strings"
 
+	"serf/agent/shared/access"
 	"serf/agent/shared/hostaddr"
-	"serf/agent/shared/lastrun"
 )
 
 // This file handles a network as the value of "advertise". The host may lack an address in it for a
@@ -56,7 +56,7 @@ func bracketed(ip netip.Addr) string {
 
 // previousAddr returns the address of the agent's last run, if the snapshot has it.
 func (c Config) previousAddr() netip.Addr {
-	return lastrun.Addr(c.SnapshotPath, c.RejoinAfterLeave)
+	return access.PreviousAddr(c.SnapshotPath, c.RejoinAfterLeave)
 }
 
 // resolveNetwork returns the address that an agent bound to bind has in the advertised network. It

@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	"serf/agent"
+	"serf/agent/shared/access"
 	"serf/agent/shared/runlink"
 	"serf/cmd/internal/run/wire"
 	"serf/eventbus"
@@ -81,7 +82,7 @@ func (s *Relay) exchange(ctx context.Context, to netip.AddrPort, body []byte, ma
 		ctx, cancel = context.WithTimeout(ctx, max(wire.CancelHoldMin, q.Hold))
 		defer cancel()
 	}
-	reply, err := s.agent.ForRuns().ExchangeWith(ctx, to, body, options)
+	reply, err := access.To(s.agent).Runs().ExchangeWith(ctx, to, body, options)
 	if err != nil {
 		err = cmp.Or(ctx.Err(), err)
 	}
@@ -96,7 +97,7 @@ func (s *Relay) recordStart(q *wire.Request) {
 	defer s.mu.Unlock()
 	if !slices.Contains(s.recorded, id) {
 		s.recorded = append(s.recorded[max(0, len(s.recorded)+1-recordedMax):], id)
-		s.agent.ForRuns().Record(q.Run.Name, id)
+		access.To(s.agent).Runs().Record(q.Run.Name, id)
 	}
 }
 

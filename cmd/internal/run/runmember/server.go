@@ -16,6 +16,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/journal"
+	"serf/agent/shared/access"
 	"serf/agent/shared/runlink"
 	"serf/cmd/internal/daemon/check"
 	"serf/cmd/internal/run/runhost"
@@ -50,7 +51,7 @@ func (s *Server) Serve(a *agent.Agent, scripts runhost.RunScripts, releases Rele
 	s.agent, s.scripts, s.releases, s.checks, s.log = a, scripts, releases, checks, log
 	s.issuer, s.routines = newIssuer(), routines{}
 	s.counts = map[wire.Outcome]uint64{wire.OK: 0, wire.Failed: 0, wire.Unhealthy: 0, wire.Denied: 0, wire.NoHandler: 0, wire.Busy: 0}
-	a.ForRuns().Serve(func(ctx context.Context, r runlink.Request) []byte { return wire.Encode(s.Reply(ctx, r)) })
+	access.To(a).Runs().Serve(func(ctx context.Context, r runlink.Request) []byte { return wire.Encode(s.Reply(ctx, r)) })
 }
 
 // SetSignersFile changes the path of the allowed signers file. The file is read for each request.

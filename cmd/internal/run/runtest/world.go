@@ -20,6 +20,7 @@ import (
 	"serf/agent"
 	"serf/agent/agenttest"
 	"serf/agent/journal"
+	"serf/agent/shared/access"
 	"serf/agent/shared/runlink"
 	"serf/cmd/internal/daemon/check"
 	"serf/cmd/internal/run/relay"
@@ -96,7 +97,7 @@ func (w *World) NewHost(a *agent.Agent, prepare ...func(*Host)) *Host {
 	h.Statuses = func() []check.Status { return nil }
 	prepared := make(chan struct{})
 	defer close(prepared)
-	h.Agent, h.Network, h.Relay = a, a.ForRuns(), relay.New(a)
+	h.Agent, h.Network, h.Relay = a, access.To(a).Runs(), relay.New(a)
 	h.Server, h.Responder = new(runmember.Server), new(releasemember.Responder)
 	h.SetSignersFile(w.SignersFile)
 	h.Responder.Init(a, h.Server, h.ask, h.Log)
