@@ -80,6 +80,9 @@ func (a *Agent) SwitchKey(ctx context.Context, without ...string) (*KeyResult, e
 
 // SwitchKey is [Agent.SwitchKey] with the options of a client's request.
 func (c forClients) SwitchKey(ctx context.Context, without []string, force bool) (*KeyResult, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	o := lockOut{agent: c.Agent, key: c.Agent.keys.Expected(), named: make(map[string]bool)}
 	if o.key == nil {
 		return nil, errNotExpected

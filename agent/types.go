@@ -20,8 +20,8 @@ type (
 	// View is a snapshot of the cluster: see [Agent.View]. It must not be modified. See
 	// [membership.View] for its fields.
 	View = membership.View
-	// Absence describes a member of a [View] that has been absent since the start. See
-	// [membership.Absence] for its fields.
+	// Absence describes a member of a [View] that has been absent since the start. Since is
+	// when it departed, and TagsUnknown reports that it is from a snapshot without tags.
 	Absence = membership.Absence
 	// LocalState is the state of this member in a [View]: [StateAlive], [StateLeaving], [StateLeft]
 	// or [StateShutdown].

@@ -37,8 +37,8 @@ type Query struct {
 	Known map[string]string
 }
 
-// IsAnsweredBy reports whether a read with q returns t, instead of waiting for a later table.
-func (q Query) IsAnsweredBy(t Table) bool { return len(q.Known) == 0 || !t.has(q.Known) }
+// Answers reports whether a read with q returns t, instead of waiting for a later table.
+func (t Table) Answers(q Query) bool { return len(q.Known) == 0 || !t.has(q.Known) }
 
 func (e Entry) change() Change {
 	return Change{

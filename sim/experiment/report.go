@@ -61,6 +61,9 @@ type Distribution = report.Distribution
 //	Title string
 //	Head  []string
 //	Rows  [][]string
+//
+// If it is a part of a wider table, Whole is the title of that table, and its first Repeated columns
+// are those of the previous part.
 type Table = report.Table
 
 // NamedChart is a chart of a report. It has these fields:

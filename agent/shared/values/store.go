@@ -217,7 +217,7 @@ func (s *Store) Changes(ctx context.Context,
 		if err != nil {
 			return nil, err
 		}
-		if q.IsAnsweredBy(now.Table) {
+		if now.Table.Answers(q) {
 			return now.Table.History(), nil
 		}
 		select {
