@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"serf/agent"
 	"serf/agent/rpc"
@@ -101,6 +103,76 @@ func TestPruneFailsWithTheCause(t *testing.T) {
 		if status != exitFailure || !strings.Contains(out, tt.want) {
 			t.Errorf("exit status %d, printed %q, want %q", status, out, tt.want)
 		}
+	}
+}
+
+func TestPruneReachesAHostThatWasOff(t *testing.T) {
+	t.Parallel()
+	home, lister := t.TempDir(), writeLister(t, "echo lb1 ci1 stopped")
+	startEncrypted := func(name string, args ...string) (*runningCommand, []string) {
+		a := startAgent(program{}, name, append(args, "-encrypt="+strings.Repeat("A", 22)+"==")...)
+		t.Cleanup(func() {
+			a.stop()
+			<-a.exited
+		})
+		return a, a.awaitOutput(t, banner)
+	}
+	_, lb1 := startEncrypted("lb1")
+	client, err := rpc.Dial(t.Context(), rpc.Options{Addr: lb1[2], Timeout: testTimeout})
+	testutil.Require(t, err)
+	defer client.Close()
+	var pruned strings.Builder
+	// cronJob reports whether the job has succeeded without a query, which each agent would log.
+	cronJob := func() bool {
+		before, err := client.Stats(t.Context())
+		testutil.Require(t, err)
+		p := &program{stdout: &pruned, stderr: t.Output(), shortWaits: testTimeout,
+			getenv: func(name string) string { return map[string]string{"SERF_RPC_ADDR": lb1[2], "HOME": home}[name] }}
+		status := p.run(t.Context(), []string{"prune", lister})
+		after, err := client.Stats(t.Context())
+		testutil.Require(t, err)
+		return status == 0 && after["serf"]["query_time"] == before["serf"]["query_time"]
+	}
+	awaitObstacles := func(names ...string) {
+		testutil.Eventually(t, fmt.Sprintf("%q block a rotation", names), func() bool {
+			keys, err := client.ListKeys(t.Context())
+			return err == nil && slices.Equal(keys.Failed, names)
+		})
+	}
+	testutil.Eventually(t, "the job sends no query", cronJob)
+
+	snapshot := filepath.Join(home, "snapshot")
+	lines := "alive: lb1 " + lb1[1] + "\n"
+	for i, name := range []string{"web3", "stopped"} {
+		lines += fmt.Sprintf("# failed: %s 127.0.0.1:%d\n", name, i+1)
+		lines += fmt.Sprintf("# about: %d private %q{}\n", time.Now().Unix(), name)
+	}
+	testutil.WriteFile(t, snapshot, lines)
+	startEncrypted("ci1", "-snapshot="+snapshot)
+	awaitObstacles("stopped", "web3")
+	known, err := client.Known(t.Context(), rpc.Selection{Status: "failed", Private: true})
+	testutil.Require(t, err)
+	testutil.Want(t, "failed members on lb1", len(known), 0)
+	testutil.Eventually(t, "the job sends no query again", cronJob)
+	if !strings.Contains(pruned.String(), "web3\n") {
+		t.Fatalf("printed %q, want web3", &pruned)
+	}
+	awaitObstacles("stopped")
+}
+
+func TestPruneCreatesNoHomeDirectory(t *testing.T) {
+	t.Parallel()
+	n1 := startAgent(program{}, "n1", "-encrypt="+strings.Repeat("A", 22)+"==")
+	defer n1.stop()
+	addr, lister := n1.awaitOutput(t, banner)[2], writeLister(t, "echo n1")
+	existing := t.TempDir()
+	for home, exists := range map[string]bool{existing: true, filepath.Join(existing, "missing"): false} {
+		env := map[string]string{"SERF_RPC_ADDR": addr, "HOME": home}
+		p := &program{stdout: t.Output(), stderr: t.Output(), shortWaits: testTimeout,
+			getenv: func(name string) string { return env[name] }}
+		testutil.Want(t, "exit status", p.run(t.Context(), []string{"prune", lister}), 0)
+		_, err := os.Stat(filepath.Join(home, ".cache", "serf"))
+		testutil.Want(t, "a cache in "+home, err == nil, exists)
 	}
 }
 

@@ -29,6 +29,9 @@ const namedMax = 5
 type Search struct {
 	// Members returns all members, or an error if the view of the agent is doubtful.
 	Members func(context.Context) ([]wire.Member, error)
+	// Elsewhere returns the members that other agents have as departed. Members lacks the private
+	// ones among them. Their tags are not known, so Elsewhere is nil unless Selects accepts all tags.
+	Elsewhere func(context.Context) ([]string, error)
 	// Overview asks the servers of a service, among members, for their status.
 	Overview func(ctx context.Context, service string, members []wire.Member) (releasecmd.Overview, error)
 	// Selects reports whether a member with these tags is considered.
@@ -42,8 +45,18 @@ type Search struct {
 // Gone returns the sorted names of the members to prune. After an error it returns none, unless the
 // error concerns only the servers of one service.
 func (s Search) Gone(ctx context.Context) ([]string, error) {
+	// Elsewhere can wait long for a silent member, so it is called only once. It comes before the
+	// members are read, because a host that returns meanwhile must count as alive.
+	var elsewhere []string
+	if s.Elsewhere != nil {
+		var err error
+		elsewhere, err = s.Elsewhere(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
 	// The members are read before the hosts, so that the provider knows each host that has joined.
-	before, err := s.survey(ctx, releasedServices)
+	before, err := s.survey(ctx, releasedServices, elsewhere)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +83,7 @@ func (s Search) Gone(ctx context.Context) ([]string, error) {
 		return nil, ErrRelease
 	}
 	// While the program ran, a release may have begun, or a new host may have taken a name.
-	after, err := s.survey(ctx, allServices)
+	after, err := s.survey(ctx, allServices, elsewhere)
 	if err != nil {
 		return nil, err
 	}
@@ -101,8 +114,11 @@ type survey struct {
 }
 
 // survey asks the agent for the members, and the servers of some services for their status.
-func (s Search) survey(ctx context.Context, which serviceSet) (result survey, _ error) {
+func (s Search) survey(ctx context.Context, which serviceSet, elsewhere []string) (result survey, _ error) {
 	considered := make(map[string]bool)
+	for _, name := range elsewhere {
+		considered[name] = true
+	}
 	members, err := s.Members(ctx)
 	if err != nil {
 		return result, err
@@ -144,7 +160,7 @@ func (s Search) survey(ctx context.Context, which serviceSet) (result survey, _ 
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(considered)) {
-		// The list lacks a host that has departed before a restart of the agent.
+		// The list lacks a host that only other agents know.
 		switch status, isListed := listed[name]; {
 		case status == statusAlive:
 			result.alive = append(result.alive, name)

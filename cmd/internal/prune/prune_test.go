@@ -18,6 +18,7 @@ import (
 type site struct {
 	members  []wire.Member
 	unlisted []string                      // departed servers of http that only the others remember
+	private  []string                      // of other agents
 	refusals map[string]wire.ReleaseStatus // by member; other alive servers give their status
 	running  string                        // the service with a release in progress
 	hosts    string
@@ -26,6 +27,7 @@ type site struct {
 	membersErr, overviewErr, hostsErr error
 
 	duringProgram func()
+	duringListing func()
 	asked         []string // services
 }
 
@@ -100,8 +102,14 @@ func (s *site) overview(_ context.Context, service string, members []wire.Member
 
 func (s *site) gone(ctx context.Context) ([]string, error) {
 	return Search{
-		Program:  "list-hosts",
-		Members:  func(context.Context) ([]wire.Member, error) { return slices.Clone(s.members), s.membersErr },
+		Program: "list-hosts",
+		Members: func(context.Context) ([]wire.Member, error) { return slices.Clone(s.members), s.membersErr },
+		Elsewhere: func(context.Context) ([]string, error) {
+			if s.duringListing != nil {
+				s.duringListing()
+			}
+			return s.private, nil
+		},
 		Overview: s.overview,
 		Selects:  func(tags map[string]string) bool { return s.role == "" || tags["role"] == s.role },
 		ListHosts: func(context.Context) ([]byte, error) {
@@ -129,6 +137,7 @@ func TestOnlyHostsThatAreGoneArePruned(t *testing.T) {
 		"nothing to prune":            {before: func(s *site) { s.remove("web3", "w2") }},
 		"member is leaving":           {before: func(s *site) { s.set("web3", "leaving", webTags) }, want: []string{"w2"}},
 		"agent has restarted":         {before: func(s *site) { s.remove("web3", "web30"); s.unlisted = []string{"web3", "web30"} }, want: both},
+		"workers are private":         {before: func(s *site) { s.remove("w1", "w2"); s.private = []string{"w1", "w2"} }, want: both},
 		"last worker is gone": {before: func(s *site) {
 			s.set("w1", "left", "port_jobs=0")
 			s.remove("w2")
@@ -208,4 +217,25 @@ func TestUnreleasedServicesAreAskedOnlyBeforeAPrune(t *testing.T) {
 	_, err := s.gone(t.Context())
 	testutil.Require(t, err)
 	testutil.WantList(t, "asked", s.asked, "api", "http")
+}
+
+func TestMemberMayReturnWhileOtherAgentsAreAsked(t *testing.T) {
+	s := newSite()
+	s.duringListing = func() { s.set("web3", "alive", webTags) }
+	gone, err := s.gone(t.Context())
+	testutil.Want(t, "the list of hosts is rejected", err != nil, true)
+	testutil.WantList(t, "pruned members", gone)
+}
+
+// A silent member delays each listing by the timeout of a query, and cron allows less than a minute.
+func TestOtherAgentsAreAskedOnlyOnce(t *testing.T) {
+	s := newSite()
+	s.private = []string{"web3"}
+	s.duringProgram = func() {
+		s.set("web3", "alive", webTags)
+		s.duringListing = func() { t.Error("the other agents were asked again") }
+	}
+	gone, err := s.gone(t.Context())
+	testutil.Require(t, err)
+	testutil.WantList(t, "pruned members", gone, "w2")
 }
