@@ -277,6 +277,42 @@ func TestWrongClockNeitherRevivesNorRemovesAMember(t *testing.T) {
 	}
 }
 
+func TestFastClockExpiresNoMemberEarlyOnAnotherHost(t *testing.T) {
+	const timeout, outage, ahead = 70 * time.Minute, time.Hour, 7 * time.Minute
+	for _, order := range bootOrders {
+		s := newSite(t, 4, func(c *Config) { c.ReconnectTimeout = timeout })
+		fast, right := s.hosts[0], s.hosts[1]
+		s.kill(s.hosts[3])
+		s.switchOff(right)
+		s.restart(s.hosts[2], fast) // the snapshot of fast is now the newer one
+		s.switchOff(s.hosts...)
+		s.run(outage)
+		delete(s.disks, s.hosts[2])
+		s.disks[fast].jump = ahead
+		s.bootInOrder(order...)
+
+		s.run(3 * time.Minute)
+		s.wantDeparted(fmt.Sprint(order, ", by the fast clock"), "", fast)
+		s.wantDeparted(fmt.Sprint(order, ", before the timeout"), "n3 failed", right)
+		s.run(6 * time.Minute)
+		s.wantDeparted(fmt.Sprint(order, ", after the timeout"), "", s.hosts[:3]...)
+	}
+}
+
+// The list of a cluster that has kept running has the right ages.
+func TestStoppedClockDelaysNoExpiryInARunningCluster(t *testing.T) {
+	s := newSite(t, 4, func(c *Config) { c.ReconnectTimeout = 8 * time.Minute })
+	slow := s.hosts[1]
+	s.kill(s.hosts[3])
+	s.switchOff(slow)
+	s.run(5 * time.Minute)
+	s.disks[slow].jump = -5 * time.Minute
+	s.boot(slow, s.hosts[0])
+	s.wantDeparted("before the timeout", "n3 failed", s.hosts[:3]...)
+	s.run(4 * time.Minute)
+	s.wantDeparted("after the timeout", "", s.hosts[:3]...)
+}
+
 func TestRestartWithAWrongClockChangesNoList(t *testing.T) {
 	for _, jump := range []time.Duration{-365 * day, 2 * day} {
 		s := newSite(t, 4)

@@ -172,9 +172,10 @@ func (t *Table) takeList(now int64, own watch, peer handover) {
 	if len(list)+len(former) > 0 {
 		taken = t.presentAddrs()
 	}
+	doubtsAges := own.doubtsAges(peer.watch, now)
 	for _, x := range list {
 		if t.accepts(x, taken) {
-			t.adopt(now, x)
+			t.adopt(now, x, doubtsAges)
 		}
 	}
 	for _, x := range former {
@@ -227,8 +228,9 @@ func (t *Table) accepts(x *remembered, taken map[netip.AddrPort]bool) bool {
 	return t.memory.byName[name] != nil || len(t.memory.byName) < t.cfg.MembersMax
 }
 
-// adopt remembers an entry of a peer's list, unless it has expired.
-func (t *Table) adopt(now int64, x *remembered) {
+// adopt remembers an entry of a peer's list, unless it has expired. doubtsAges is the result of
+// watch.doubtsAges.
+func (t *Table) adopt(now int64, x *remembered, doubtsAges bool) {
 	name := x.member.Name
 	if x.ltime >= t.clock.Time() {
 		// No intent could change or prune a member whose time is ahead of the cluster's.
@@ -247,9 +249,10 @@ func (t *Table) adopt(now int64, x *remembered) {
 			x.hasTags = old.hasTags
 		}
 		hasOwnTime := old.isRecorded && !old.isPresumed && !old.isPrivate
-		if hasOwnTime && t.hasExpired(now, x) {
-			// The peer has booted with a clock that is far ahead, unless the member has expired by
-			// the local snapshot, too.
+		isOlderAtPeer := doubtsAges && old.isOwn && x.since < old.since
+		if hasOwnTime && (isOlderAtPeer || t.hasExpired(now, x)) {
+			// The peer may have booted with a clock that is ahead. The member stays until it has
+			// expired by the local snapshot, too.
 			x.since = old.since
 			x.seen = old.seen
 		}

@@ -118,6 +118,16 @@ func (w watch) lacks(o origin, now int64) bool {
 	return o.at > w.origin.at+watchSlack
 }
 
+// doubtsAges reports whether the ages in the list of other are no more reliable than the local ones.
+//
+// After a power cut, each host measures the outage with its own wall clock. If two hosts differ,
+// neither can tell whether one clock is ahead or the other is behind. The later departure then
+// counts, because a dead host that expires early turns a failed run into a success.
+func (w watch) doubtsAges(other watch, now int64) bool {
+	isSetBack := w.origin.at <= -ageMax
+	return other.isNew(now) && !other.continues(w.origin) && !isSetBack
+}
+
 // originOf returns the origin of a snapshot.
 func originOf(r *snapshot.Recovered, e *env.Env) origin {
 	if len(r.Alive) == 0 || r.KnownAt.IsZero() {
