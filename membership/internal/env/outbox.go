@@ -1,6 +1,8 @@
 package env
 
 import (
+	"slices"
+
 	"serf/membership/internal/effect"
 	"serf/membership/internal/wire"
 	"serf/swim"
@@ -25,6 +27,13 @@ func (e *Env) Emit(x effect.Effect) {
 	o := e.openOutbox()
 	o.effects = append(o.effects, x)
 	o.large = o.large || x.Kind != effect.KindSwim || x.Wire.Kind != swim.EffectPacket
+}
+
+// Reserve makes room for n more effects. A list that grows to thousands leaves several times its
+// size as garbage.
+func (e *Env) Reserve(n int) {
+	o := e.openOutbox()
+	o.effects = slices.Grow(o.effects, n)
 }
 
 // Notice adds a fact for the log.
