@@ -28,7 +28,7 @@ func ParseFilter(text string) (Filter, error) {
 	}
 	var f Filter
 	all := false
-	for _, element := range strings.Split(text, ",") {
+	for element := range strings.SplitSeq(text, ",") {
 		if element == "*" {
 			all = true
 			continue

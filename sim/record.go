@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 	"net/netip"
+	"slices"
 
 	"serf/membership"
 	"serf/swim"
@@ -125,8 +126,8 @@ func words(b []byte) (x, y uint64) {
 	if n := len(b); n > 8 {
 		return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[n-8:]) >> (8 * (16 - n))
 	}
-	for i := len(b) - 1; i >= 0; i-- {
-		x = x<<8 | uint64(b[i])
+	for _, v := range slices.Backward(b) {
+		x = x<<8 | uint64(v)
 	}
 	return x, 0
 }

@@ -42,7 +42,7 @@ var testZone = newZone(testMembers...)
 func message(t testing.TB, name string, kind dnsmessage.Type, change func(*dnsmessage.Message)) []byte {
 	t.Helper()
 	m := dnsmessage.Message{
-		Header:    dnsmessage.Header{ID: 7, RecursionDesired: true},
+		ID: 7, RecursionDesired: true,
 		Questions: []dnsmessage.Question{{Name: dnsmessage.MustNewName(name), Type: kind, Class: dnsmessage.ClassINET}},
 	}
 	if change != nil {

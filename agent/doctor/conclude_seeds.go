@@ -117,7 +117,7 @@ func (s seed) responds() bool {
 func (c *conclusion) seedProblem(s seed, needed bool) seedFinding {
 	switch {
 	case s.skipped:
-		return seedFinding{Check: Check{ID: "seeds", Result: Skip, Text: s.text + " is not run by this test"}}
+		return seedFinding{ID: "seeds", Result: Skip, Text: s.text + " is not run by this test"}
 	case s.slow && c.local.quick:
 		return s.untested(Skip, "", "its lookup takes too long for a quick run")
 	case (s.slow && strings.HasPrefix(s.text, "file:")) || errors.Is(s.err, diskwait.ErrHung):

@@ -35,7 +35,7 @@ func (w withFacts) Facts() diag.Facts { return w.facts }
 func checkState(t *testing.T, a *agent.Agent, access diag.Access, snapshot, want string) {
 	t.Helper()
 	found := make(chan Check, hostFindingsMax)
-	r := &run{Config: Config{Agent: a}, access: access, caller: t.Context(), checks: found, started: time.Now()}
+	r := &run{Agent: a, access: access, caller: t.Context(), checks: found, started: time.Now()}
 	if snapshot != "" {
 		r.Files = []File{{snapshotKey, snapshot}}
 	}

@@ -209,8 +209,7 @@ func (s *Server) join(w http.ResponseWriter, r *http.Request) error {
 	}
 	s.log(r, "join of %d addresses requested", len(request.Addresses))
 	n, failures, err := s.cfg.Agent.JoinEach(r.Context(), request.Addresses, request.Replay)
-	var failed *agent.JoinError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*agent.JoinError](err); ok {
 		p := fail(http.StatusBadGateway, "join_failed", "none of the addresses responded")
 		p.Failures = errorTexts(failed.Failures)
 		return p

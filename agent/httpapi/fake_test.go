@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -146,9 +147,7 @@ func (f *fakeAgent) UpdateTags(_ context.Context, set map[string]string, remove 
 			m.Tags[key] = value
 		}
 	}
-	for key, value := range set {
-		m.Tags[key] = value
-	}
+	maps.Copy(m.Tags, set)
 	f.set(append([]*eventbus.Member{&m}, f.View().Members[1:]...)...)
 	return nil
 }

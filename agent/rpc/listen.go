@@ -72,8 +72,7 @@ func (o ListenOptions) Check() error {
 	if info, err := os.Lstat(address); err == nil && info.Mode().Type() != fs.ModeSocket {
 		return notSocket(address)
 	}
-	var cause *fs.PathError
-	if errors.As(file.CheckCreate(address), &cause) {
+	if cause, ok := errors.AsType[*fs.PathError](file.CheckCreate(address)); ok {
 		return &net.OpError{Op: "listen", Net: network, Addr: &net.UnixAddr{Name: address, Net: network},
 			Err: os.NewSyscallError("bind", cause.Err)}
 	}

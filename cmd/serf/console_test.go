@@ -100,7 +100,7 @@ func TestEveryLineIsAnObjectWithJSON(t *testing.T) {
 		if _, err := a.exitStatus(); err != nil {
 			t.Fatal(err)
 		}
-		for _, line := range strings.Split(strings.TrimSuffix(a.out.String(), "\n"), "\n") {
+		for line := range strings.SplitSeq(strings.TrimSuffix(a.out.String(), "\n"), "\n") {
 			var object struct{ Time, Message string }
 			if err := json.Unmarshal([]byte(line), &object); err != nil || object.Time == "" || object.Message == "" {
 				t.Errorf("%v: %q: %v", end, line, err)

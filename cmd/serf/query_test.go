@@ -105,7 +105,7 @@ func TestReachabilityVerdicts(t *testing.T) {
 		test := newReachabilityTest(members)
 		var out bytes.Buffer
 		test.w = &out
-		for _, from := range strings.Fields(tt.acks) {
+		for from := range strings.FieldsSeq(tt.acks) {
 			test.ack(from)
 		}
 		err := test.verdict()

@@ -19,9 +19,10 @@ func init() {
 
 // commandLine returns the command with these arguments, quoted for a shell.
 func commandLine(args []string) string {
-	line := "serfsim"
+	var line strings.Builder
+	line.WriteString("serfsim")
 	for _, a := range args {
-		line += " " + journal.ShellWord(a)
+		line.WriteString(" " + journal.ShellWord(a))
 	}
-	return line
+	return line.String()
 }

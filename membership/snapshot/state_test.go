@@ -345,8 +345,8 @@ func TestFullStateReplacesEarlierState(t *testing.T) {
 	if got, want := recovered(old+restated, false), s.Recovered(); !reflect.DeepEqual(got, want) {
 		t.Errorf("whole: got %+v, want %+v", got, want)
 	}
-	end := strings.Index(restated, stateEndPrefix)
-	cut, report := Replay(strings.NewReader(old+restated[:end]), false)
+	before, _, _ := strings.Cut(restated, stateEndPrefix)
+	cut, report := Replay(strings.NewReader(old+before), false)
 	got := cut.Recovered()
 	if want := []JoinTarget{{"a", snapAddr(1)}, {"old", snapAddr(9)}}; !reflect.DeepEqual(got.Alive, want) || !report.Unfinished {
 		t.Errorf("without its end: got %+v, want %+v; %+v", got.Alive, want, report)

@@ -97,7 +97,7 @@ func newCheckup(kind checkupKind, seed uint64) (*checkup, error) {
 	w.Respond = func(_ int, query string) []byte { return []byte(query) }
 	n := kind.Hosts
 	c := &checkup{
-		Operator: sim.Operator{World: w}, unit: unit, measured: make(map[string]float64),
+		World: w, unit: unit, measured: make(map[string]float64),
 		leaving: n - 1, crashing: n - 2, forced: n - 3,
 	}
 	w.Observe = c.observeOrder(n)

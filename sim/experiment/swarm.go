@@ -77,7 +77,7 @@ type swarmRun struct {
 // Run runs the trials until all are done or ctx is cancelled. It returns an error if a simulated
 // cluster cannot be created, which is a bug in this package.
 func (s *Swarm) Run(ctx context.Context) (SwarmResult, error) {
-	r := &swarmRun{Swarm: s, SwarmResult: SwarmResult{Faults: make(map[string]int)}, sampled: make(sampled)}
+	r := &swarmRun{Swarm: s, Faults: make(map[string]int), sampled: make(sampled)}
 	if s.Hosts == 0 {
 		if r.ranges, r.err = parseRanges(rangesText); r.err != nil {
 			return r.SwarmResult, r.err
@@ -117,7 +117,7 @@ func (r *swarmRun) runSmall(ctx context.Context) {
 func measureRanges(ctx context.Context, runs, workers int) (Ranges, []Outcome, error) {
 	const first = 1 << 20
 	s := &Swarm{From: first, To: first + uint64(runs), Workers: workers}
-	r := &swarmRun{Swarm: s, SwarmResult: SwarmResult{Faults: make(map[string]int)}, sampled: make(sampled)}
+	r := &swarmRun{Swarm: s, Faults: make(map[string]int), sampled: make(sampled)}
 	kinds := len(checkupKinds)
 	harness.InParallel(ctx, workers, runs*kinds, func(i int) { r.checkupOf(checkupKinds[i%kinds], first+uint64(i/kinds)) })
 	harness.InParallel(ctx, workers, 8*runs, func(i int) { r.trial(s.smallTrial(i)) })

@@ -274,7 +274,7 @@ func (t *Trial) Run() (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	r := &trial{Trial: t, Operator: sim.Operator{World: w}, departures: sim.NewDepartures(w), reassigned: -1}
+	r := &trial{Trial: t, World: w, departures: sim.NewDepartures(w), reassigned: -1}
 	w.Check(sim.Invariants(w)...)
 	w.Check(r.departures)
 	if t.check != nil {

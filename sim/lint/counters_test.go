@@ -88,7 +88,7 @@ func TestEachCounterIsShownOrListedForTests(t *testing.T) {
 	for typ, list := range countersForTests {
 		for line := range strings.Lines(list) {
 			line, _, _ = strings.Cut(line, "#")
-			for _, field := range strings.Fields(line) {
+			for field := range strings.FieldsSeq(line) {
 				name := typ + "." + field
 				if read, exists := isRead[name]; read || !exists {
 					t.Errorf("%s is shown or does not exist: remove it from countersForTests", name)

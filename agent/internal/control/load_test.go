@@ -44,7 +44,7 @@ func TestSlowClientsDelayOthersForOneLease(t *testing.T) {
 
 func TestLongOrManyExpressionsAreCostly(t *testing.T) {
 	many := make(map[string]string)
-	for _, key := range strings.Split("abcdefghijklmnopqrstuvwxyz", "") {
+	for key := range strings.SplitSeq("abcdefghijklmnopqrstuvwxyz", "") {
 		many[key] = "a{50}"
 	}
 	for name, c := range map[string]struct {

@@ -325,8 +325,8 @@ func (s *Sender) NextDeadline() (at time.Duration, ok bool) {
 func (s *Sender) Flush(now time.Duration, send func(member string, packet []byte)) {
 	inFlight := 0
 	// A timeout removes its peer from flying, so the loop runs backwards.
-	for i := len(s.flying) - 1; i >= 0; i-- {
-		if p := s.flying[i]; p.flight.deadline <= now {
+	for _, p := range slices.Backward(s.flying) {
+		if p.flight.deadline <= now {
 			s.onTimeout(now, p)
 		} else {
 			inFlight += p.flight.packets

@@ -107,7 +107,7 @@ func parseOutput(text string) ([]Entry, error) {
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
-		for _, a := range strings.Fields(line) {
+		for a := range strings.FieldsSeq(line) {
 			if slices.Contains(noAddress, a) {
 				continue
 			}

@@ -75,7 +75,7 @@ func startProblems(err error) []startProblem {
 // cutHints separates the lines of an error text that are hints from the others.
 func cutHints(text string) (reason string, hints []string) {
 	var lines []string
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		if hint, ok := strings.CutPrefix(line, "hint: "); ok {
 			hints = append(hints, hint)
 			continue

@@ -156,14 +156,14 @@ func noServer(service string) string {
 // filterNote shows the values of -tag as they have arrived, or returns "". systemd removes their
 // backslashes, and they then select no server. unmatched is the result of unmatchedFilter.
 func filterNote(tags map[string]string, unmatched string) string {
-	flags := ""
+	var flags strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		flags += " -tag=" + journal.QuoteUnprintable(key+"="+tags[key])
+		flags.WriteString(" -tag=" + journal.QuoteUnprintable(key+"="+tags[key]))
 	}
-	if flags == "" {
+	if flags.String() == "" {
 		return ""
 	}
-	note := " (members are selected by" + flags + ")"
+	note := " (members are selected by" + flags.String() + ")"
 	if unmatched != "" {
 		note += "; check -tag first: " + unmatched
 	}

@@ -133,8 +133,8 @@ func present(service string, list []serverlist.Server, bad map[badTag]bool, idle
 			return value
 		}
 		servers[i] = server{
-			member: member{Node: node, Address: s.Addr.Addr().String(), tag: tag},
-			Port:   int(s.Addr.Port()), HostPort: s.Addr.String(), Name: service, ID: serverID(service, s.Name),
+			Node: node, Address: s.Addr.Addr().String(), tag: tag,
+			Port: int(s.Addr.Port()), HostPort: s.Addr.String(), Name: service, ID: serverID(service, s.Name),
 		}
 	}
 	return servers

@@ -26,7 +26,7 @@ func TestScanFindsEachFormOfSecret(t *testing.T) {
 }
 
 func TestUsualArgumentsNeedNoRegexp(t *testing.T) {
-	for _, arg := range strings.Fields("agent -node=web1 -rpc-addr=127.0.0.1:7373 -config-dir=/etc/serf/conf.d") {
+	for arg := range strings.FieldsSeq("agent -node=web1 -rpc-addr=127.0.0.1:7373 -config-dir=/etc/serf/conf.d") {
 		if mayHaveSecret(arg) {
 			t.Errorf("%q may have a secret", arg)
 		}

@@ -11,8 +11,8 @@ import (
 
 func plan(member, what, key string, ltime uint64) Plan {
 	return Plan{
-		KeyRequest: eventbus.KeyRequest{Key: []byte(key), Plan: what},
-		Member:     member, IsLocal: member == "local", LTime: ltime, Expires: time.Unix(10, 0),
+		Key: []byte(key), Plan: what,
+		Member: member, IsLocal: member == "local", LTime: ltime, Expires: time.Unix(10, 0),
 	}
 }
 

@@ -252,8 +252,7 @@ func TestMalformedVectors(t *testing.T) {
 		t.Run(v.Name, func(t *testing.T) {
 			got, err := decodeAny(v.Message, membertest.Unhex(t, *v.Hex))
 			if v.Outcome == "decode-error" {
-				var malformed *wire.DecodeError
-				if !errors.As(err, &malformed) {
+				if _, ok := errors.AsType[*wire.DecodeError](err); !ok {
 					t.Errorf("decoded %+v, %v, want a DecodeError", got, err)
 				}
 				return

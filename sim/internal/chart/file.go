@@ -74,7 +74,7 @@ func wrapLegend(legend []legendEntry) (lines []legendEntry) {
 // words that are longer than a line.
 func wrap(text string, limit int) []string {
 	lines := []string{""}
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		for part := range slices.Chunk([]rune(word), limit) {
 			last := &lines[len(lines)-1]
 			switch {

@@ -260,7 +260,7 @@ func TestCheckersFindViolations(t *testing.T) {
 			at(30*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("a")}),
 			at(50*time.Second, Sight{Kind: SawEvent, Host: 2, Event: user("a")}),
 		}},
-		{"an event is gossiped for too long after a cut-off host got it", newTimeInSpan(aged{hosts: hosts{list: running(4).list, deaf: []int{1}}}, lan.Swim), []Sight{
+		{"an event is gossiped for too long after a cut-off host got it", newTimeInSpan(aged{list: running(4).list, deaf: []int{1}}, lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("a")},
 			{Kind: SawEvent, Host: 1, Event: user("a")},
 			at(10*time.Second, Sight{Kind: SawEvent, Host: 2, Event: user("a")}),

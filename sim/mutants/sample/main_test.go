@@ -160,7 +160,7 @@ func TestResultNamesWhatWasNotTried(t *testing.T) {
 		"unreached":              {score, outcome{Passed: true}, "found 0 of 1 mutations, 0 of them by a panic or a timeout\n"},
 	} {
 		var out strings.Builder
-		r := &runner{options: options{count: 1, budget: time.Second}, out: &out,
+		r := &runner{count: 1, budget: time.Second, out: &out,
 			suites: map[string][]*test{"p": {{folder: "p", name: "TestP", outcome: c.test}}}}
 		err := c.report(t.Context(), r, []mutation{{id: 7, suites: []string{"p"}}})
 		if err != nil || !strings.HasSuffix(out.String(), c.end) {

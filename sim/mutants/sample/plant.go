@@ -36,7 +36,7 @@ func plant(ctx context.Context, dir, tags string, areas []area) (all []mutation,
 	firstID, isPlanted := 0, make(map[string]bool)
 	for _, a := range areas {
 		args := []string{"list", "-tags", tags, "-f", `{{.ImportPath}} {{join .GoFiles " "}}`}
-		for _, p := range strings.Fields(a.packages) {
+		for p := range strings.FieldsSeq(a.packages) {
 			args = append(args, "./"+p)
 		}
 		list, err := goCommand(ctx, args...)

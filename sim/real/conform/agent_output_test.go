@@ -97,7 +97,7 @@ var logChecks = []check{
 			a := t.agent()
 			a.awaitOutput("Received event: member-join")
 			_, log, _ := strings.Cut(a.stdout.String(), "as it occurs:\n\n")
-			for _, line := range strings.Split(strings.TrimSuffix(log, "\n"), "\n") {
+			for line := range strings.SplitSeq(strings.TrimSuffix(log, "\n"), "\n") {
 				t.expect(logLine.MatchString(line), "a line of the form of the log", line)
 			}
 		}},

@@ -32,7 +32,7 @@ func memberCommandChecks() []check {
 				a, p := t.cluster()
 				p.addMember(a, "a-much-longer-name", tags(nil))
 				var starts []int
-				for _, line := range strings.Split(strings.TrimSuffix(a.cli("members").stdout, "\n"), "\n") {
+				for line := range strings.SplitSeq(strings.TrimSuffix(a.cli("members").stdout, "\n"), "\n") {
 					starts = append(starts, strings.Index(line, "127."))
 				}
 				t.equal("columns of the addresses", starts, []int{20, 20, 20})

@@ -187,7 +187,7 @@ var exchangeChecks = []check{
 // deliveries returns the number of deliveries of an event to the handlers.
 func (a *agentProc) deliveries(name string) int {
 	n := 0
-	for _, line := range strings.Split(a.stdout.String(), "\n") {
+	for line := range strings.SplitSeq(a.stdout.String(), "\n") {
 		if strings.HasSuffix(line, "agent: Received event: "+name) {
 			n++
 		}

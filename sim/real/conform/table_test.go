@@ -13,7 +13,7 @@ import (
 
 // table returns the reply to a push/pull without members, which changes nothing.
 func (a *agentProc) table() state {
-	reader := &peer{t: a.t, name: "reader", wrapping: wrapping{key: a.key}}
+	reader := &peer{t: a.t, name: "reader", key: a.key}
 	return reader.pushPull(a, false, nil)
 }
 

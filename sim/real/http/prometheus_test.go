@@ -137,7 +137,7 @@ func monitor(t *testing.T, network string) (p prometheus, pids []int) {
 			t.Fatalf("the commands failed: %s", &output)
 		}
 		text, _ := os.ReadFile(filepath.Join(dir, "pids"))
-		for _, line := range strings.Fields(string(text)) {
+		for line := range strings.FieldsSeq(string(text)) {
 			pid, err := strconv.Atoi(line)
 			if err != nil {
 				t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -89,7 +90,7 @@ func TestRemediesOfDoctorCanBePasted(t *testing.T) {
 	if err := first.AwaitMembers(t.Context(), 2, time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	for left := len(names) - 1; left >= 0; left-- {
+	for left := range slices.Backward(names) {
 		result, err := process.Run(first.Command(t.Context(), "doctor"))
 		if err != nil {
 			t.Fatal(err)

@@ -264,7 +264,7 @@ func TestDiscoveryAnswersOtherClients(t *testing.T) {
 	a := startOn(t, ours, h1, "n1", 7946, "-discover=x", "-bind="+h1.Addr)
 	group := &net.UDPAddr{IP: net.IPv4(224, 0, 0, 251), Port: 5353}
 	question := dnsmessage.Question{Name: dnsmessage.MustNewName("_serf_x._tcp.local."), Type: dnsmessage.TypePTR, Class: dnsmessage.ClassINET}
-	packet, err := (&dnsmessage.Message{Header: dnsmessage.Header{ID: 0x1234}, Questions: []dnsmessage.Question{question}}).Pack()
+	packet, err := (&dnsmessage.Message{ID: 0x1234, Questions: []dnsmessage.Question{question}}).Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -470,7 +470,7 @@ func hostileAnswer(i int, addr, victim string) []byte {
 	header := func(name dnsmessage.Name, t dnsmessage.Type) dnsmessage.ResourceHeader {
 		return dnsmessage.ResourceHeader{Name: name, Type: t, Class: dnsmessage.ClassINET, TTL: 120}
 	}
-	m := dnsmessage.Message{Header: dnsmessage.Header{Response: true}, Answers: []dnsmessage.Resource{
+	m := dnsmessage.Message{Response: true, Answers: []dnsmessage.Resource{
 		{Header: header(name, dnsmessage.TypePTR), Body: &dnsmessage.PTRResource{PTR: instance}},
 		{Header: header(instance, dnsmessage.TypeSRV), Body: &dnsmessage.SRVResource{Port: uint16(10_000 + i), Target: instance}},
 		{Header: header(instance, dnsmessage.TypeA), Body: &dnsmessage.AResource{A: [4]byte(net.ParseIP(addr).To4())}},

@@ -96,11 +96,12 @@ func (d *Description) CheckSchema(name, text string) error {
 
 func (d *Description) validate(pointer []string, text string) error {
 	escape := strings.NewReplacer("~", "~0", "/", "~1", "{", "%7B", "}", "%7D")
-	url := "openapi.json#"
+	var url strings.Builder
+	url.WriteString("openapi.json#")
 	for _, name := range pointer {
-		url += "/" + escape.Replace(name)
+		url.WriteString("/" + escape.Replace(name))
 	}
-	schema, err := d.compiler.Compile(url)
+	schema, err := d.compiler.Compile(url.String())
 	if err != nil {
 		return err
 	}

@@ -289,8 +289,7 @@ func TestUnusualEncodingsMatchMemberlist(t *testing.T) {
 		t.Run(v.Name, func(t *testing.T) {
 			got, err := decodeAny(unhex(v.Hex))
 			if v.Error != "" {
-				var decodeError *DecodeError
-				if !errors.As(err, &decodeError) {
+				if _, ok := errors.AsType[*DecodeError](err); !ok {
 					t.Errorf("got %+v and error %v, want a DecodeError", got, err)
 				}
 				return

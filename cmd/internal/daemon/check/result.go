@@ -58,7 +58,7 @@ func resultOf(err error) Result {
 	if target, isRedirect := errors.AsType[redirect](err); isRedirect {
 		return Result{Redirect: string(target)}
 	}
-	return Result{Result: attempt.Result{Kind: kindOf(err), Err: err}}
+	return Result{Kind: kindOf(err), Err: err}
 }
 
 // kindOf is the only place that decides by an error.

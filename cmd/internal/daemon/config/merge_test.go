@@ -143,7 +143,7 @@ func TestKeysAndFlagsAreUnique(t *testing.T) {
 		}
 		fields[k.field(&c)] = k.name
 	}
-	for _, name := range strings.Fields(referenceKeys) {
+	for name := range strings.FieldsSeq(referenceKeys) {
 		if !names[name] {
 			t.Errorf("the key %s of HashiCorp Serf is missing", name)
 		}

@@ -33,7 +33,7 @@ func checkProtections(t *testing.T, inputs ...input) {
 }
 
 func TestEachEmptyProtectionIsAnError(t *testing.T) {
-	for _, name := range strings.Fields(`encrypt_key encrypt_key_file keyring_file rpc_auth rpc_auth_file rpc_anonymous
+	for name := range strings.FieldsSeq(`encrypt_key encrypt_key_file keyring_file rpc_auth rpc_auth_file rpc_anonymous
 		rpc_other_users rpc_tls_cert rpc_tls_client_ca http_tls_cert http_tls_client_ca http_anonymous`) {
 		k, http := keyNamed(name), map[string]string{"d/a.json": `{"http_addr": ":1"}`}
 		checkProtections(t,

@@ -51,7 +51,7 @@ func (w *world) readPackets(t *testing.T, m querySocket, n uint64) <-chan answer
 // partialAnswer returns a response that names an instance without its other records.
 func partialAnswer(t *testing.T, i int) []byte {
 	instance := dnsmessage.MustNewName(fmt.Sprintf("i%d._serf_x._tcp.local.", i))
-	return pack(t, dnsmessage.Message{Header: dnsmessage.Header{Response: true},
+	return pack(t, dnsmessage.Message{Response: true,
 		Answers: []dnsmessage.Resource{record(dnsmessage.MustNewName("_serf_x._tcp.local."), &dnsmessage.PTRResource{PTR: instance})}})
 }
 
@@ -153,7 +153,7 @@ func TestAddressesOfAnInstanceAreBounded(t *testing.T) {
 	for i := range 3 * instanceAddrsMax {
 		records = append(records, record(name("h."), &dnsmessage.AResource{A: [4]byte{10, 0, 0, byte(i + 2)}}))
 	}
-	list, err := w.service.parse(pack(t, dnsmessage.Message{Header: dnsmessage.Header{Response: true}, Answers: records}))
+	list, err := w.service.parse(pack(t, dnsmessage.Message{Response: true, Answers: records}))
 	if err != nil || len(list) != 1 || len(list[0].addrs) != instanceAddrsMax {
 		t.Errorf("got %v, %v, want one instance with %d addresses", list, err, instanceAddrsMax)
 	}

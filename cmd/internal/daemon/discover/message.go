@@ -23,7 +23,7 @@ const (
 // question returns a query for name.
 func question(id uint16, name dnsmessage.Name, t dnsmessage.Type) ([]byte, error) {
 	m := dnsmessage.Message{
-		Header:    dnsmessage.Header{ID: id},
+		ID:        id,
 		Questions: []dnsmessage.Question{{Name: name, Type: t, Class: dnsmessage.ClassINET}},
 	}
 	return m.Pack()
@@ -60,7 +60,7 @@ func (s *service) answer(b []byte, from uint16) (answer []byte, toAll bool) {
 		questions = append(questions, q)
 	}
 	known := knownAnswers(&p)
-	reply := dnsmessage.Message{Header: dnsmessage.Header{Response: true, Authoritative: true}}
+	reply := dnsmessage.Message{Response: true, Authoritative: true}
 	for _, q := range questions {
 		records := without(s.records(q), known)
 		reply.Answers = append(reply.Answers, records...)
@@ -134,7 +134,7 @@ func without(records, known []dnsmessage.Resource) []dnsmessage.Resource {
 func (s *service) goodbye() []byte {
 	r := record(s.name, &dnsmessage.PTRResource{PTR: s.instance})
 	r.Header.TTL = 0
-	m := dnsmessage.Message{Header: dnsmessage.Header{Response: true, Authoritative: true}, Answers: []dnsmessage.Resource{r}}
+	m := dnsmessage.Message{Response: true, Authoritative: true, Answers: []dnsmessage.Resource{r}}
 	text, err := m.Pack()
 	if err != nil {
 		return nil // impossible: the names were checked

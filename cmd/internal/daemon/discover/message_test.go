@@ -66,7 +66,7 @@ func TestResponsesMatchHashiCorpSerf(t *testing.T) {
 	} {
 		name := dnsmessage.MustNewName(tt.name)
 		got, _ := s.answer(pack(t, dnsmessage.Message{
-			Header: dnsmessage.Header{ID: 0x1234}, Questions: []dnsmessage.Question{{Name: name, Type: tt.typ, Class: tt.class}},
+			ID: 0x1234, Questions: []dnsmessage.Question{{Name: name, Type: tt.typ, Class: tt.class}},
 		}), port)
 		if tt.want == "" || !strings.Contains(tt.want, "0a00011f0a") {
 			if hex.EncodeToString(got) != tt.want {
@@ -86,8 +86,8 @@ func TestOnlyQuestionsAreAnswered(t *testing.T) {
 	for name, b := range map[string][]byte{
 		"nothing":      nil,
 		"half":         pack(t, dnsmessage.Message{Questions: []dnsmessage.Question{q}})[:20],
-		"an answer":    pack(t, dnsmessage.Message{Header: dnsmessage.Header{Response: true}, Questions: []dnsmessage.Question{q}}),
-		"an update":    pack(t, dnsmessage.Message{Header: dnsmessage.Header{OpCode: 5}, Questions: []dnsmessage.Question{q}}),
+		"an answer":    pack(t, dnsmessage.Message{Response: true, Questions: []dnsmessage.Question{q}}),
+		"an update":    pack(t, dnsmessage.Message{OpCode: 5, Questions: []dnsmessage.Question{q}}),
 		"no question":  pack(t, dnsmessage.Message{}),
 		"own response": plainAnswer(s, pack(t, dnsmessage.Message{Questions: []dnsmessage.Question{q}})),
 	} {
@@ -158,7 +158,7 @@ func plainAnswer(s *service, b []byte) []byte {
 func TestResponseToPlainDNSRepeatsQuestion(t *testing.T) {
 	s := testService(t, "x", "d1", "10.91.0.1:7946")
 	q := dnsmessage.Question{Name: s.name, Type: dnsmessage.TypePTR, Class: dnsmessage.ClassINET}
-	answer, toAll := s.answer(pack(t, dnsmessage.Message{Header: dnsmessage.Header{ID: 0x1234}, Questions: []dnsmessage.Question{q}}), 40000)
+	answer, toAll := s.answer(pack(t, dnsmessage.Message{ID: 0x1234, Questions: []dnsmessage.Question{q}}), 40000)
 	m := unpack(t, answer)
 	if m.ID != 0x1234 || len(m.Questions) != 1 || m.Questions[0] != q || toAll {
 		t.Errorf("got ID %#x, questions %v, to all %v", m.ID, m.Questions, toAll)
@@ -180,7 +180,7 @@ func TestResponseIsMulticastUnlessUnicastRequested(t *testing.T) {
 		{[]dnsmessage.Class{dnsmessage.ClassINET | unicastBit}, false},
 		{[]dnsmessage.Class{dnsmessage.ClassINET | unicastBit, dnsmessage.ClassINET}, true},
 	} {
-		m := dnsmessage.Message{Header: dnsmessage.Header{ID: 7}}
+		m := dnsmessage.Message{ID: 7}
 		for _, class := range tt.classes {
 			m.Questions = append(m.Questions, dnsmessage.Question{Name: s.name, Type: dnsmessage.TypePTR, Class: class})
 		}

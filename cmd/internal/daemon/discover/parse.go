@@ -150,7 +150,7 @@ func (a *answers) entry(name dnsmessage.Name) *partialInstance {
 	if len(a.list) == instancesMax {
 		return new(partialInstance)
 	}
-	a.list = append(a.list, partialInstance{instance: instance{name: name}})
+	a.list = append(a.list, partialInstance{name: name})
 	return &a.list[len(a.list)-1]
 }
 

@@ -16,7 +16,7 @@ func TestParseAnswers(t *testing.T) {
 	s := testService(t, "x", "me", "10.0.0.1:7946")
 	name := dnsmessage.MustNewName
 	answer := func(records ...dnsmessage.Resource) string {
-		return hex.EncodeToString(pack(t, dnsmessage.Message{Header: dnsmessage.Header{Response: true}, Answers: records}))
+		return hex.EncodeToString(pack(t, dnsmessage.Message{Response: true, Answers: records}))
 	}
 	ptr := func(service, instance string) dnsmessage.Resource {
 		return record(name(service), &dnsmessage.PTRResource{PTR: name(instance)})
@@ -32,7 +32,7 @@ func TestParseAnswers(t *testing.T) {
 	}
 	const service, d1, d2 = "_serf_x._tcp.local.", "d1._serf_x._tcp.local.", "d2._serf_x._tcp.local."
 	foreign := ptr("_serf_y._tcp.local.", "d1._serf_y._tcp.local.")
-	additional := hex.EncodeToString(pack(t, dnsmessage.Message{Header: dnsmessage.Header{Response: true},
+	additional := hex.EncodeToString(pack(t, dnsmessage.Message{Response: true,
 		Answers: []dnsmessage.Resource{ptr(service, d1)}, Additionals: []dnsmessage.Resource{srv(d1, "h.", 1), txt(d1), a("h.", 10, 0, 0, 2)}}))
 	flush := srv(d1, "h.", 1)
 	flush.Header.Class |= unicastBit
@@ -87,7 +87,7 @@ func answerAfterInvalidRecord(t *testing.T) string {
 
 func TestInstancesOfMessageAreBounded(t *testing.T) {
 	s := testService(t, "x", "me", "10.0.0.1:7946")
-	m := dnsmessage.Message{Header: dnsmessage.Header{Response: true}}
+	m := dnsmessage.Message{Response: true}
 	for i := range 200 {
 		m.Answers = append(m.Answers, record(s.name, &dnsmessage.PTRResource{PTR: dnsmessage.MustNewName(fmt.Sprintf("d%d._serf_x._tcp.local.", i))}))
 	}

@@ -20,7 +20,7 @@ func TestMetricNamesMatchHashiCorpSerf(t *testing.T) {
 	f := agent.Metrics{
 		Cluster: &membership.Stats{
 			IntentQueue: 1, EventQueue: 2, QueryQueue: 3, Coordinates: true,
-			Counters: membership.Counters{Joins: 4, Leaves: 5, Failures: 6, Updates: 7, Flaps: 8},
+			Joins: 4, Leaves: 5, Failures: 6, Updates: 7, Flaps: 8,
 			Swim: swim.Stats{Health: 9, Alive: 10, Suspect: 11, Dead: 12, Left: 13, AliveApplied: 14, SuspectApplied: 15, DeadApplied: 16,
 				ProbesDegraded: 17, SuspicionsDegraded: 18, Queued: 19},
 			Events:     eventbus.UserStats{Sent: 20, Received: 1},

@@ -20,7 +20,7 @@ type sampling struct {
 }
 
 func newSampling(t *testing.T, view string) *sampling {
-	s := &sampling{Sampler: Sampler{Interval: 10 * time.Second}, t: t, list: List{Service: "http"}, now: start, err: sick}
+	s := &sampling{Interval: 10 * time.Second, t: t, list: List{Service: "http"}, now: start, err: sick}
 	s.see(view)
 	return s
 }

@@ -244,7 +244,7 @@ func TestResultOfOneServerRestartsTheWaitOfTheOthers(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		targets[name] = &target{status: &healthy}
 	}
-	r := newRollout([]string{"a", "b", "c"}, Options{Plan: Plan{Batch: 3}, Timeout: time.Minute})
+	r := newRollout([]string{"a", "b", "c"}, Options{Batch: 3, Timeout: time.Minute})
 	r.next(epoch, targets)
 	now := epoch.Add(50 * sec)
 	r.retry(now, "b", random)

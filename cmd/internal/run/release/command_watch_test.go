@@ -124,7 +124,7 @@ func TestCommitDoesNotWaitForAHungDisk(t *testing.T) {
 func TestTimeoutIncludesTheWaitForATurn(t *testing.T) {
 	targets, random := map[string]*target{"a": {}}, rand.New(rand.NewPCG(1, 2))
 	for timeout, left := range map[time.Duration]time.Duration{0: 0, time.Minute: 50 * sec, 5 * sec: time.Millisecond} {
-		r := newRollout([]string{"a"}, Options{Plan: Plan{Batch: 1}, Timeout: timeout})
+		r := newRollout([]string{"a"}, Options{Batch: 1, Timeout: timeout})
 		want(t, "the first start", r.next(epoch, targets), []Start{{Server: "a", Timeout: timeout}})
 		want(t, "a retry", r.retry(epoch, "a", random), true)
 		want(t, "during the pause", r.next(epoch, targets), nil)

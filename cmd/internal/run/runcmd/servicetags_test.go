@@ -10,7 +10,7 @@ import (
 )
 
 func TestOnlyAServiceThatIsDownMovesAMemberForward(t *testing.T) {
-	r := &runner{Command: Command{Members: map[string]string{}}, caller: new(caller.Caller)}
+	r := &runner{Members: map[string]string{}, caller: new(caller.Caller)}
 	list := make(map[string]wire.Member)
 	for name, tags := range map[string]string{
 		"a": "port_http=80", "b": "port_http=80 down_reason=none", "c": "port_http=80 down_http=80", "d": "down_http=80",

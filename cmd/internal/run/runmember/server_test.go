@@ -67,7 +67,7 @@ func (s *session) send(step wire.Step, changes ...func(*wire.Request)) *wire.Rep
 	for _, change := range changes {
 		change(&q)
 	}
-	return s.w.Hosts[0].Reply(s.w.T.Context(), runlink.Request{Origin: runlink.Origin{Addr: netip.IPv6Loopback(), MayDrain: true}, Body: wire.Encode(q), Hold: 5 * time.Second})
+	return s.w.Hosts[0].Reply(s.w.T.Context(), runlink.Request{Addr: netip.IPv6Loopback(), MayDrain: true, Body: wire.Encode(q), Hold: 5 * time.Second})
 }
 
 // want sends a step and checks the reply, "STATE[: DETAIL][ after DELAY]".
@@ -143,7 +143,7 @@ func TestRepliesCarryTheirCause(t *testing.T) {
 			want   wire.FullCause
 		}{
 			"no signature":     {wire.StepPrepare, func(q *wire.Request) { q.Signature, q.Offer = nil, true }, wire.FullCause{RejectsKey: true}},
-			"previous process": {wire.StepWait, func(q *wire.Request) { q.Challenge = nil }, wire.FullCause{Cause: wire.Cause{AgentRestarted: true}}},
+			"previous process": {wire.StepWait, func(q *wire.Request) { q.Challenge = nil }, wire.FullCause{AgentRestarted: true}},
 			"no releases":      {wire.StepStatus, func(q *wire.Request) { q.Service = "db" }, wire.FullCause{NoReleases: true}},
 			"no problem":       {wire.StepPrepare, func(*wire.Request) {}, wire.FullCause{}},
 		} {

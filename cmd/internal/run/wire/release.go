@@ -55,7 +55,7 @@ func (m *Manifest) ToRelease(version []byte) release.Release {
 	t := m.Release
 	return release.Release{
 		Version: string(version), Stamp: release.Stamp{Millis: t.Stamp, Digest: m.Digest()},
-		Plan: release.Plan{Batch: int(t.Batch), MinUp: int(t.MinUp), Drain: m.Drain, WaitHealthy: t.WaitHealthy, HealthyFor: t.HealthyFor},
+		Batch: int(t.Batch), MinUp: int(t.MinUp), Drain: m.Drain, WaitHealthy: t.WaitHealthy, HealthyFor: t.HealthyFor,
 	}
 }
 

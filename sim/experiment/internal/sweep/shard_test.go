@@ -49,7 +49,7 @@ func TestShardFromSchedulerEnvironment(t *testing.T) {
 		{"", 4, "error: none of SLURM_ARRAY_TASK_ID, "},
 	} {
 		lookup := func(name string) (string, bool) {
-			for _, pair := range strings.Fields(test.env) {
+			for pair := range strings.FieldsSeq(test.env) {
 				if key, value, _ := strings.Cut(pair, "="); key == name {
 					return value, true
 				}
