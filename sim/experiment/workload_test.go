@@ -110,7 +110,7 @@ func TestLinkBetweenTwoZonesSparesTheThird(t *testing.T) {
 	var fault string
 	p.Trace = func(c *sim.Change) { fault += c.Fault }
 	r := runScenario(t, runFaults, p)
-	if !strings.HasSuffix(fault, " to [7 8 9 10 11 12 13]") || figureByKey(r, "failed_members").Value != 0 {
+	if !strings.HasSuffix(fault, " to [n00007 n00008 n00009 n00010 n00011 n00012 n00013]") || figureByKey(r, "failed_members").Value != 0 {
 		t.Errorf("fault %q, figures %+v", fault, r.Figures)
 	}
 	if r := runWithOptions(t, faultsScenario, "zones", "3", "faults", "partition zone=1"); figureByKey(r, "failed_members").Value != 21 {

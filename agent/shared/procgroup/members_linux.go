@@ -13,7 +13,8 @@ import (
 // SERF, because scripts search their environment for that.
 const markVariable = "PROCGROUP_ID"
 
-// userSwitchers can run their command in a new session, which does not make it a daemon.
+// userSwitchers can run their command in a new session, which does not make it a daemon. The
+// checks of a command in runnable.go and words.go have their own lists of such programs.
 var userSwitchers = []string{"su", "runuser", "sudo"}
 
 // members finds the processes of a program, which are the ones that get its signals. A process is a

@@ -34,8 +34,7 @@ func Serve(a *agent.Agent, h *handler.Handlers, checks func() []check.Status, si
 }
 
 // Relay sends a request of a command to a member, and returns the reply or the reason why there is
-// none. With a context of the RPC server, the request has the rights of that client. With any
-// other, it is the agent's own request, which may drain.
+// none. It is the agent's own request, which may drain.
 func (s *Server) Relay(ctx context.Context, member string, request []byte) []byte {
 	return s.relay.Send(ctx, member, request, true)
 }
