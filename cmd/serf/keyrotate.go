@@ -37,8 +37,12 @@ func (k *keyRun) rotateToTheEnd(key string) error {
 // rotate makes key the only key of all members. Each step is verified before the next. The new key
 // is not used, and no other is removed, while a member is failed: if it rejoined without the new
 // key, it could not read the messages of the others. After a failure, the command can be repeated.
+//
+// Each operation and each recheckMembers updates k.keyWarnings, which the later steps and the
+// report read. The rules for its fields stand at that type.
 func (k *keyRun) rotate(key string) error {
-	k.repeats, k.rotating = rotateRepeats, true
+	k.repeats = rotateRepeats
+	k.rotating = true
 	// Agents accept a key with a carriage return at its end, but list it without one.
 	if raw, err := base64.StdEncoding.DecodeString(key); err == nil {
 		key = base64.StdEncoding.EncodeToString(raw)
@@ -48,33 +52,38 @@ func (k *keyRun) rotate(key string) error {
 	first, _ := k.client.ListKeys(k.ctx)
 	first.Doubt = ""
 	k.note(keyList, first)
-	if err := k.checkNoFailedMember(lockedOut); err != nil {
+	isInUse := first.PrimaryKeys[key] > 0 && len(first.PrimaryKeys) == 1
+	if err := k.recheckMembers(lockedOut); err != nil {
 		return err
 	}
 	if _, err := k.do(keyInstall, key); err != nil {
 		return err
 	}
-	if err := k.checkStored(first.PrimaryKeys[key] > 0 && len(first.PrimaryKeys) == 1); err != nil {
+	if err := k.checkStored(isInUse); err != nil {
 		return err
 	}
+	// Only the error matters here: it reports a member that lacks the new key.
 	if _, _, err := k.otherKeys(key); err != nil {
 		return err
 	}
-	if err := k.checkNoFailedMember(lockedOut); err != nil { // before the installation
+	// A member that failed just before the installation does not have the new key.
+	if err := k.recheckMembers(lockedOut); err != nil {
 		return err
 	}
-	k.locksOut = true
+	k.locksOut = true // up to here, a member that missed a step could still read all messages
 	if _, err := k.do(keyUse, key); err != nil {
 		return err
 	}
-	if err := k.checkNoFailedMember(lockedOut); err != nil { // in the meantime
+	// A member that failed in the meantime may still encrypt with an old key.
+	if err := k.recheckMembers(lockedOut); err != nil {
 		return err
 	}
 	removed, err := k.removeOtherKeys(key)
 	if err != nil {
 		return err
 	}
-	if err := k.checkNoFailedMember("failed members may still accept an old key"); err != nil {
+	// This must follow the last operation, whose result replaces k.doubt.
+	if err := k.recheckMembers("failed members may still accept an old key"); err != nil {
 		return err
 	}
 	k.rotating = false
@@ -196,12 +205,26 @@ const (
 		"or whether other agents list failed members"
 )
 
-// checkNoFailedMember returns an error if a member is failed. risk says what that means for it. A
-// forced rotation only notes them, and the members that do not respond.
-func (k *keyRun) checkNoFailedMember(risk string) error {
-	stats, err := k.readMemberList()
+// recheckMembers updates the warnings from the agent's member list, and then returns an error if a
+// member is failed. risk says what that means for the member. A forced rotation continues despite
+// failed members, but needs the update for its report.
+func (k *keyRun) recheckMembers(risk string) error {
+	view, err := k.noteMembers()
 	if err != nil {
 		return rotationFailure("%v", err)
+	}
+	if len(k.missed) == 0 || k.force {
+		return nil
+	}
+	return k.failedMembersError(view, risk)
+}
+
+// noteMembers adds to k.missed, k.left and k.silent, and sets k.doubt if the agent cannot judge its
+// view. It returns the section "view" of the agent's stats.
+func (k *keyRun) noteMembers() (map[string]string, error) {
+	stats, err := k.readMemberList()
+	if err != nil {
+		return nil, err
 	}
 	view := stats["view"] // HashiCorp Serf lacks it
 	if view == nil {
@@ -210,9 +233,12 @@ func (k *keyRun) checkNoFailedMember(risk string) error {
 	if k.partial {
 		k.silent = withNames(k.silent, k.silentMembers()...)
 	}
-	if len(k.missed) == 0 || k.force {
-		return nil
-	}
+	return view, nil
+}
+
+// failedMembersError gives the hints about the members in k.missed, and returns the error that ends
+// the rotation. It does not change the warnings.
+func (k *keyRun) failedMembersError(view map[string]string, risk string) error {
 	// These members may be healthy. Without them, a rotation would split the cluster.
 	if doubt, _ := viewDoubt(view); doubt != "" {
 		k.program.hint(unreachedHint)

@@ -17,19 +17,34 @@ const (
 
 // keyWarnings holds what the success of a key command does not cover.
 type keyWarnings struct {
-	locksOut bool // the command makes a change that can lock out the members that miss it
-	alone    bool // only the agent itself has made it
-	rotating bool // a rotation has begun, and has steps left
-	warned   bool // the warnings have been printed
+	// locksOut reports that the command makes a change that can lock out the members that miss it.
+	// It is set before the first such change, and never cleared. Until then, missed, left, unnamed
+	// and alone do not cause a warning.
+	locksOut bool
+	// rotating is true from the start of a rotation until its last step has succeeded, so it stays
+	// true after a failure.
+	rotating bool
+	// warned reports that the warnings have been printed, or that the error replaces them. It is
+	// never cleared.
+	warned bool
 
-	missed  []string // printable names of failed members, which are not asked
-	left    []string // printable names of members that have left, which are not asked either
-	unnamed int      // at least so many more have failed or left
-	silent  []string // printable names of alive members without which a rotation has continued
+	// These lists hold sorted, printable names. They only grow, except that the result of an
+	// installation starts missed and left anew.
+	missed []string // failed members, which are not asked
+	left   []string // members that have left, which are not asked either
+	silent []string // alive members without which a rotation has continued; empty unless partial
 
-	notStored   []string // members that would have other keys after a restart, by the latest result
-	needsRepeat bool     // some of them do not try to store their keys again
-	doubt       string   // why a list of keys may lack members
+	// Each result with a response replaces these fields.
+	alone   bool   // only the agent itself has made the change
+	unnamed int    // at least so many members have failed or left in addition to the named ones
+	doubt   string // why a list of keys may lack members; noteMembers also sets it
+
+	// notStored holds the members that would have other keys after a restart, by the latest result.
+	// During a rotation, the result of a list does not count.
+	notStored []string
+	// needsRepeat reports that a member did not store its keys and does not try that again. It is
+	// never cleared.
+	needsRepeat bool
 }
 
 // note takes the warnings from the result of a.
