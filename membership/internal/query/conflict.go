@@ -42,24 +42,86 @@ const (
 	nonMemberVotesMax = 8
 )
 
+// votePhase is the progress of a vote on the local name. These are all of its changes:
+//
+//	from          to            by
+//	voteIdle      voteCounting  StartVote
+//	voteCounting  voteIdle      onVoteResult, if the result is final without a ping
+//	voteCounting  votePinging   onVoteResult, if the vote is lost
+//	voteCounting  voteVoid      NoteOwnAddr
+//	voteVoid      voteIdle      onVoteResult, without a result
+//	votePinging   voteIdle      OnClaimantAck (name lost) or FireVote (name kept)
+//	votePinging   voteIdle      NoteOwnAddr, without a result
+type votePhase uint8
+
+const (
+	voteIdle     votePhase = iota // no vote is in progress; only now can another one start
+	voteCounting                  // the query collects responses
+	voteVoid                      // the query still runs, but the claimant is the local member
+	votePinging                   // the vote is lost, and the claimant has not acked the ping yet
+)
+
 // nameConflict holds the vote on the local name, and limits the responses to votes on other names.
 type nameConflict struct {
-	claimant   netip.AddrPort // the other address with the local name
-	voteWanted bool           // start a vote at the end of this input
-	running    bool
-	isVoid     bool  // the claimant of the running vote has turned out to be the local member
-	votes      votes // of the last vote
+	phase votePhase
+	// claimant is the other address with the local name. It changes only in voteIdle, and keeps its
+	// value after the vote.
+	claimant netip.AddrPort
+	// voteWanted is true only in voteIdle, from OnConflict until StartVote ends the same input.
+	voteWanted bool
+	// pingUntil is the deadline for the claimant's ack in votePinging, and env.Never in all other
+	// phases. Only startPing and stopPing change it.
+	pingUntil int64
+	// votes is the count of the last vote that was not void.
+	votes votes
+	// nextVoteAt is the earliest start of another vote. Only a vote with a result advances it.
 	nextVoteAt int64
-	nameLost   bool
-
-	pingUntil      int64          // deadline for the claimant's ack, or never without a ping
-	silentClaimant netip.AddrPort // the last one that did not respond after it won a vote
-	silentSince    int64          // when it did not respond for the first time
-	silentAt       int64          // and for the last time
+	// nameLost is never cleared, and prevents all further votes.
+	nameLost bool
+	// silence outlasts a vote. FireVote extends it. Every other result clears it, and so does
+	// NoteOwnAddr for the claimant.
+	silence silence
 
 	answering     string // name in the query that is being responded to, if a non-member claims it
 	answered      int    // responses to non-members since answeredSince
 	answeredSince int64
+}
+
+// startPing enters votePinging.
+func (n *nameConflict) startPing(deadline int64) {
+	n.phase = votePinging
+	n.pingUntil = deadline
+}
+
+// stopPing leaves votePinging.
+func (n *nameConflict) stopPing() {
+	n.phase = voteIdle
+	n.pingUntil = env.Never
+}
+
+// silence is an unbroken series of votes that one claimant has won without acking the ping. The
+// zero value means that there is no series.
+type silence struct {
+	claimant netip.AddrPort
+	firstAt  int64 // when the first ping timed out
+	lastAt   int64 // when the latest ping timed out
+}
+
+// continues reports whether a vote that claimant wins at the given time belongs to the series.
+//
+// Only an unbroken series of votes for one claimant counts towards silentVotesTime. Two unrelated
+// restarts, an hour apart, must not add up and cost the member its name.
+func (s *silence) continues(claimant netip.AddrPort, at int64) bool {
+	return swim.SameAddr(s.claimant, claimant) && at-s.lastAt <= int64(silentClaimantTime)
+}
+
+// add records that a ping of claimant has timed out. That extends the series or starts a new one.
+func (s *silence) add(claimant netip.AddrPort, at int64) {
+	if !s.continues(claimant, at) {
+		s.firstAt = at
+	}
+	s.claimant = claimant
+	s.lastAt = at
 }
 
 // votes counts the responses about the local name.
@@ -100,11 +162,12 @@ func (qs *Service) OnConflict(now time.Time, e *swim.Event) {
 	n := &qs.conflict
 	mayVote := e.Info.Name == qs.env.Name() && qs.cfg.EnableNameConflictResolution && qs.env.State() == env.Alive
 	// Each alive message of the claimant reports the conflict again.
-	hasVoted := n.running || n.nameLost || qs.env.At(now) < n.nextVoteAt
+	hasVoted := n.phase != voteIdle || n.nameLost || qs.env.At(now) < n.nextVoteAt
 	if !mayVote || hasVoted {
 		return
 	}
-	n.voteWanted, n.claimant = true, e.Other.Addr
+	n.voteWanted = true
+	n.claimant = e.Other.Addr
 }
 
 // StartVote starts a vote on the local name if this input has reported a conflict. It runs at the
@@ -126,7 +189,7 @@ func (qs *Service) StartVote(now time.Time, busy bool) {
 		return
 	}
 	qs.env.Stats.ConflictVotes++
-	qs.conflict.running = true
+	qs.conflict.phase = voteCounting
 }
 
 // onConflictQuery responds to a vote with the member that has the disputed name in the local table.
@@ -160,21 +223,24 @@ func (qs *Service) onConflictQuery(now time.Time, e *eventbus.Event) {
 // predecessor, and exit.
 func (qs *Service) onVoteResult(now time.Time, v *votes) {
 	n := &qs.conflict
-	if n.isVoid {
-		n.running, n.isVoid = false, false
+	if n.phase == voteVoid {
+		// There was no conflict, so nothing is reported, and a real one need not wait for its vote.
+		n.phase = voteIdle
 		return
 	}
 	n.votes = *v
 	at := qs.env.At(now)
 	// If the peers keep voting for a claimant that never acks, they can reach it, and only this
 	// member cannot.
-	longSilent := n.isSilent(at) && at-n.silentSince >= int64(silentVotesTime)
+	longSilent := n.silence.continues(n.claimant, at) && at-n.silence.firstAt >= int64(silentVotesTime)
 	if v.lost() && !longSilent {
-		n.pingUntil = at + int64(qs.cfg.ProbeTimeout)
+		n.startPing(at + int64(qs.cfg.ProbeTimeout))
 		qs.gossip.Ping(now, qs.env.Name(), n.claimant)
 		return
 	}
-	qs.endNameConflict(now, v.lost(), netip.AddrPort{})
+	n.phase = voteIdle
+	n.silence = silence{}
+	qs.reportVote(now, v.lost(), netip.AddrPort{})
 }
 
 // NoteOwnAddr ends the conflict with a claimant at addr, because that address leads to the local
@@ -187,19 +253,16 @@ func (qs *Service) NoteOwnAddr(addr netip.AddrPort) {
 	if !swim.SameAddr(addr, n.claimant) {
 		return
 	}
-	if n.pingUntil != env.Never {
-		n.pingUntil, n.running = env.Never, false // the votes have been counted
+	n.silence = silence{}
+	switch n.phase {
+	case voteCounting:
+		// The query runs until its end, and onVoteResult then discards the votes.
+		n.phase = voteVoid
+	case votePinging:
+		// The query has ended, so nothing is left to wait for.
+		n.stopPing()
 		qs.env.MarkChanged()
 	}
-	n.isVoid, n.silentClaimant = n.running, netip.AddrPort{}
-}
-
-// isSilent reports whether the present claimant has recently won a vote without responding.
-//
-// Only an unbroken series of votes for one claimant counts towards silentVotesTime. Two unrelated
-// restarts, an hour apart, must not add up and cost the member its name.
-func (n *nameConflict) isSilent(at int64) bool {
-	return swim.SameAddr(n.silentClaimant, n.claimant) && at-n.silentAt <= int64(silentClaimantTime)
 }
 
 // OnClaimantAck handles an ack for the local name from the given address.
@@ -207,11 +270,14 @@ func (n *nameConflict) isSilent(at int64) bool {
 // After a lost vote, the ack proves that a second agent runs with the name, so the local member
 // gives it up.
 func (qs *Service) OnClaimantAck(now time.Time, from netip.AddrPort) {
-	if n := &qs.conflict; n.pingUntil != env.Never && swim.SameAddr(from, n.claimant) {
-		n.pingUntil = env.Never
-		qs.env.MarkChanged()
-		qs.endNameConflict(now, true, netip.AddrPort{})
+	n := &qs.conflict
+	if n.phase != votePinging || !swim.SameAddr(from, n.claimant) {
+		return
 	}
+	n.stopPing()
+	qs.env.MarkChanged()
+	n.silence = silence{}
+	qs.reportVote(now, true, netip.AddrPort{})
 }
 
 // FireVote handles a claimant that has won a vote, but did not ack the ping.
@@ -223,20 +289,17 @@ func (qs *Service) FireVote(now time.Time) {
 	if n.pingUntil > at {
 		return
 	}
-	since := at
-	if n.isSilent(at) {
-		since = n.silentSince
-	}
-	n.pingUntil = env.Never
-	qs.endNameConflict(now, false, n.claimant)
-	n.silentClaimant, n.silentSince, n.silentAt = n.claimant, since, at
+	n.stopPing()
+	n.silence.add(n.claimant, at)
+	qs.reportVote(now, false, n.claimant)
 	qs.node.ExpeditePushPulls(UnresolvedPushPulls)
 }
 
-// endNameConflict reports the result of a vote. silent is the claimant if it did not respond.
-func (qs *Service) endNameConflict(now time.Time, lost bool, silent netip.AddrPort) {
+// reportVote reports the result of a vote that has returned to voteIdle, and delays the next vote.
+// If lost is true, it gives up the name. silent is the claimant if it did not respond.
+func (qs *Service) reportVote(now time.Time, lost bool, silent netip.AddrPort) {
 	n := &qs.conflict
-	n.running, n.silentClaimant, n.nextVoteAt = false, netip.AddrPort{}, qs.env.At(now)+int64(voteInterval)
+	n.nextVoteAt = qs.env.At(now) + int64(voteInterval)
 	qs.env.Notice(effect.Notice{
 		Kind: effect.NoticeVoteResult, Votes: n.votes.answers, VotesFor: n.votes.ours, Lost: lost,
 		Target: snapshot.JoinTarget{Addr: silent},

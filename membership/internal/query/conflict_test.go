@@ -73,6 +73,29 @@ func TestLostVoteNeedsAnAckOfTheClaimant(t *testing.T) {
 	}
 }
 
+func TestOwnAddressEndsTheVoteWithoutAResult(t *testing.T) {
+	for phase, effects := range map[string]string{"counting": "", "pinging": "ping m0@9"} {
+		s := newScene(t, 3)
+		s.claim(0, 9, false)
+		s.Forget()
+		if phase == "counting" {
+			s.qs.NoteOwnAddr(parttest.Addr(9))
+		}
+		s.respond(vote(9), vote(9))
+		if phase == "pinging" {
+			s.qs.NoteOwnAddr(parttest.Addr(9))
+		}
+		s.qs.OnClaimantAck(s.Now, parttest.Addr(9))
+		s.run(time.Second)
+		testutil.Want(t, phase+": effects", s.Did(), effects)
+
+		// A real conflict does not wait for voteInterval.
+		s.Forget()
+		s.claim(0, 8, false)
+		testutil.Want(t, phase+": counters", s.Counted(), "Conflicts ConflictVotes")
+	}
+}
+
 func TestSilentClaimantWinsAfterFiveMinutesOfVotes(t *testing.T) {
 	for _, tt := range []struct {
 		what     string
