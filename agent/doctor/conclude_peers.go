@@ -13,7 +13,6 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
-	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
 	"serf/agent/shared/servicetag"
 	"serf/swim"
@@ -175,56 +174,6 @@ func (c *conclusion) isSilent(p *peer) bool {
 // hasStopped reports whether a member is failed because its agent stopped while its host was up.
 func (p *peer) hasStopped() bool { return p.isFailed() && p.failure.Cause == agent.CauseStopped }
 
-// absence explains why a member responds to nothing. The result is Warn if it may be gone for good.
-func (c *conclusion) absence(p *peer) finding {
-	witnesses, doubters := c.witnesses(p)
-	f, owner := c.unreachable(p), c.sharesAddress(p)
-	switch {
-	case c.lacksFamily(p):
-		// f already names that cause, and no witness changes it.
-	case c.local.SendsLabel && p.stream.best() == diag.Closed && (len(witnesses) > 0 || swim.SameAddr(p.heardFrom, p.addr)):
-		f = finding{remote: true, remedy: fmt.Sprintf("%s; run serf doctor on %s; %s", compareLabels, p.inRemedy(), seeLabels),
-			text: "its agent is running, but closes connections without replying: it may be missing the cluster label that this agent sends, " +
-				"or be out of connections or file descriptors"}
-	case len(witnesses) > 0:
-		f = c.brokenPath(p, "its agent is running and other members can reach it, but this agent cannot: ")
-		if !p.lacksRoute() && p.sendErr == nil && p.stream.best() != diag.HostDown {
-			f.remedy += c.duplicateTest(p)
-		}
-	case p.heardFrom.IsValid() && !swim.SameAddr(p.heardFrom, p.addr):
-		from := p.heardFrom.Addr().String()
-		if p.heardFrom.Addr() == p.addr.Addr() {
-			from = fmt.Sprint("port ", p.heardFrom.Port())
-		}
-		f = finding{id: "nat", text: fmt.Sprintf("its agent is running and sends from %s, but does not respond at its advertised address", from),
-			remedy: fmt.Sprintf("run serf doctor on %s to check its -bind and -advertise settings and the return path", p.inRemedy())}
-		if owner != "" {
-			f.text += ", which belongs to " + quote(owner)
-		}
-	case owner == c.local.name && c.local.BetterAdvertise != "":
-		// Hosts with the same NAT interface, as in Vagrant, all choose its address.
-		f = finding{result: Warn, remote: true, text: "it announces the same address as this agent",
-			remedy: fmt.Sprintf("if the member is up, run serf doctor on its host; set -advertise=%s and restart the agent", c.local.BetterAdvertise) + restartsHere}
-	case owner != "", p.anyone.replied():
-		f = finding{result: Warn, remote: true, text: c.successor(p, owner),
-			remedy: "if the member is up, run serf doctor on its host; " + seeAddress}
-	case p.heardFrom.IsValid():
-		f = c.brokenPath(p, "its agent is running and its packets arrive here, but it does not respond: ")
-	case p.hasStopped() && (p.stream.best() == diag.NoAnswer || p.stream.best() == diag.HostDown):
-		f = finding{result: Warn, remote: true, remedy: "check that the host is up and connected, and start the agent there",
-			text: "its host refused connections when it failed, and does not answer now, as after a shutdown"}
-	case p.stream.best() == diag.NoAnswer && len(doubters) == 0:
-		f.remedy += c.duplicateTest(p)
-	case len(doubters) > 0 && !f.remote:
-		f.text += "; it does not respond to other members either"
-	}
-	if f.result == Warn && !p.isAlive() {
-		f.remedy += "; if the member is gone for good: " + forceLeave(p.name, p.tags)
-	}
-	f.peer, f.id = p, cmp.Or(f.id, "peer")
-	return f
-}
-
 // forceLeave returns the command that removes a member with these tags.
 func forceLeave(name string, tags servicetag.Tags) string {
 	if len(tags.Lists()) > 0 {
@@ -254,49 +203,6 @@ func asArgument(name string) string {
 		return "-- " + journal.ShellWord(name)
 	}
 	return journal.ShellWord(name)
-}
-
-// unreachable describes the streams to a member or join address where no agent is known to run.
-func (c *conclusion) unreachable(p *peer) finding {
-	ip, host := p.addr.Addr(), p.inRemedy()
-	listener := fmt.Sprintf("to find the program, run on %s: ss -ltnp 'sport = :%d'", host, p.addr.Port())
-	switch outcome := p.stream.best(); {
-	case c.lacksFamily(p):
-		return c.otherFamily(p)
-	case p.lacksRoute():
-		return finding{result: Warn, text: "this host or a router has no route to it", remedy: c.routes(p)}
-	case sockerr.Prohibited(p.sendErr):
-		return finding{text: "this host's firewall blocks outgoing packets to it", remedy: c.allowOut(p, both)}
-	case outcome == diag.Local:
-		return finding{text: fmt.Sprintf("this host cannot open connections to it: %v", cause(p.stream.err[outcome])),
-			remedy: "look for the cause of that error on this host"}
-	case outcome == diag.Rejected:
-		return finding{text: "a firewall rejects connections to it", remedy: c.open(p, both)}
-	case outcome == diag.OtherProtocol:
-		return finding{result: Warn, remote: true, text: "a program that does not speak the gossip protocol responds on its port", remedy: listener}
-	case outcome == diag.Closed:
-		f := finding{result: Warn, remote: true, remedy: listener + "; " + compareLabels,
-			text: "connections are accepted and closed without a reply: this may not be an agent's gossip port, " +
-				"a proxy may have no agent behind it, or the cluster labels may differ"}
-		// Behind NAT, a connection to a public address also comes from one.
-		if netaddr.IsPublic(ip) || netaddr.IsPublic(c.local.advertised.Addr()) {
-			f.text += ", or that agent may have no encryption key and therefore ignore public addresses"
-			f.remedy += "; check that agent's log"
-		}
-		return f
-	case outcome == diag.Refused:
-		return finding{result: Warn, remote: true,
-			text:   "its host refuses connections: the agent has stopped or listens elsewhere, unless a firewall or another host answers in its place",
-			remedy: fmt.Sprintf("run serf doctor on %s; if the agent is not running, check its log to see why it stopped, then start it", host)}
-	case outcome == diag.Silent && (p.name == "" || p.stream.count[outcome] >= streamsMin):
-		return finding{remote: true, remedy: listener + "; if ps shows it as stopped (T), resume it: kill -CONT PID",
-			text: "connections are accepted, but nothing replies: the agent may be frozen, or a hung program or a proxy may be using its port"}
-	case outcome == diag.HostDown:
-		return finding{result: Warn, text: "no host was found at its address: the host or a link on the way is down, or the address has changed" + c.otherLink(p),
-			remedy: fmt.Sprintf("check the power, link and address of %s; check the route to it: ip route get %v", host, ip)}
-	}
-	return finding{result: Warn, text: "no answer: its host may be down or disconnected, or a firewall or router may be dropping the packets",
-		remedy: fmt.Sprintf("ping -c 3 %v; if that works, %s; if not, check the host and the route to it", ip, c.open(p, both))}
 }
 
 // Protocols, as formats for a port.
