@@ -112,6 +112,8 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 	warnings, secretErr := s.fillSecrets(&c)
 	s.noteSecrets(c)
 	for _, notice := range c.Normalize() {
+		// A check shows its result itself. TestDoctorUnderstandsWarningsOfConfig fails if package
+		// config changes this prefix.
 		warnings = append(warnings, strings.TrimPrefix(notice, "Warning: "))
 	}
 	input, host := s.warnings(c)
@@ -129,18 +131,19 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 	}
 	checks := errorChecks(withKeyHints(checked, c))
 	for _, w := range warnings {
-		text, remedy, _ := strings.Cut(w, "; ")
-		if isAboutHungDisk(w) {
-			remedy = "check that the volume holding that file is responding"
-		}
-		checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Text: text, Remedy: cmp.Or(remedy, "fix the configuration; "+validateRemedy)})
+		checks = append(checks, warningCheck(w))
 	}
 	return c, s.hideInChecks(checks)
 }
 
-// isAboutHungDisk reports whether package config has not waited for the file in a warning.
-func isAboutHungDisk(warning string) bool {
-	return strings.HasSuffix(warning, ": the disk does not respond")
+// warningCheck returns the check for a warning of the form "problem" or "problem; remedy".
+func warningCheck(warning string) doctor.Check {
+	text, remedy, _ := strings.Cut(warning, "; ")
+	if config.IsAboutHungDisk(warning) {
+		remedy = "check that the volume holding that file is responding"
+	}
+	remedy = cmp.Or(remedy, "fix the configuration; "+validateRemedy)
+	return doctor.Check{ID: "config", Result: doctor.Warn, Text: text, Remedy: remedy}
 }
 
 const validateRemedy = "to check the configuration again: serf agent -validate, with the agent's options"
@@ -162,6 +165,9 @@ func errorChecks(err error) []doctor.Check {
 
 // withGroupStep completes the advice to hide a secret file from other users, if root checks the
 // configuration. The agent may be one of those users, and would then no longer start.
+//
+// It recognises the advice of package config by its text. TestDoctorUnderstandsWarningsOfConfig
+// fails if that text changes.
 func withGroupStep(text string, callerUID int) string {
 	problem, path, ok := strings.Cut(text, "run chmod o-rwx ")
 	if !ok || callerUID != 0 {

@@ -48,7 +48,7 @@ func (a *agentProcess) beginReload() {
 		stop := a.nameSlowReads()
 		r := a.source.reload(applied)
 		stop()
-		if !slices.ContainsFunc(r.notes, isAboutHungDisk) { // the tags file may be on that disk
+		if !slices.ContainsFunc(r.notes, config.IsAboutHungDisk) { // the tags file may be on that disk
 			for _, c := range a.tagsFileChecks() {
 				r.notes = append(r.notes, fmt.Sprintf("Warning: %s; %s", c.Text, c.Remedy))
 			}

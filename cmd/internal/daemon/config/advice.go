@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"serf/agent/shared/diskwait"
 )
@@ -41,6 +42,13 @@ func allWarnings(what string, looks []look) []string {
 	return append(slices.Concat(found...), late...)
 }
 
+// notChecked returns the warning about files that were not read. It must end with the cause, for
+// IsAboutHungDisk.
 func notChecked(what string, cause error) []string {
 	return []string{fmt.Sprintf("cannot check %s: %v", what, cause)}
+}
+
+// IsAboutHungDisk reports whether this package has not waited for the file in a warning.
+func IsAboutHungDisk(warning string) bool {
+	return strings.HasSuffix(warning, ": "+diskwait.ErrHung.Error())
 }

@@ -33,6 +33,9 @@ func (c *Config) setDefaultNodeName(hostname func() (string, error)) error {
 // raised, and impossible values with which HashiCorp Serf starts get their defaults. It returns
 // notices for the operator: first about files that HashiCorp Serf reads differently, then those
 // that HashiCorp Serf also prints, in its order.
+//
+// For serf doctor, package daemon removes the prefix "Warning: ".
+// TestDoctorUnderstandsWarningsOfConfig there fails if the prefix changes.
 func (c *Config) Normalize() []string {
 	var notices []string
 	for _, name := range c.SwitchedOff {

@@ -182,6 +182,8 @@ func fileWarningsFor(user int, path string) []string {
 	if err != nil || runtime.GOOS == "windows" || !info.Mode().IsRegular() || info.Mode().Perm()&0o004 == 0 {
 		return nil
 	}
+	// withGroupStep in package daemon recognises this text, and takes all that follows for the path.
+	// TestDoctorUnderstandsWarningsOfConfig there fails if the two disagree.
 	remedy := "run chmod o-rwx " + journal.ShellWord(path)
 	if user != 0 && user != owner(info) { // the agent itself may be one of the others
 		remedy = fmt.Sprintf("run chgrp GROUP %s && chmod 0640 %[1]s, where GROUP is the agent's group", journal.ShellWord(path))
