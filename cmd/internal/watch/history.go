@@ -21,38 +21,46 @@ func readHistory(ctx context.Context, client *rpc.Client, o Options, show func([
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 	recentEvents, recentChanges := fetchRecent(ctx, o)
-	now := time.Now()
-	events := eventRecords(recentEvents, started, now)
-	changes := eventRecords(recentChanges, started, now)
+	events := recentEvents.recordsBefore(started)
+	changes := recentChanges.recordsBefore(started)
 	show(mergeByTime(changes, events))
-	if len(recentChanges) > 0 {
+	if len(recentChanges.list) > 0 {
 		return
 	}
 	// An agent that records changes has at least that of its own join. This one only logs them.
 	readLog(ctx, client, started, func(logged []record) { show(withEvents(logged, events)) })
 }
 
+// recentReply is a list from the agent with the time of its arrival. The ages in the list count
+// back from that time, so two replies must not share one.
+type recentReply struct {
+	list      []rpc.RecentEvent
+	arrivedAt time.Time
+}
+
 // fetchRecent returns what the agent has recorded, or nothing after an error. It uses a connection
 // of its own, because HashiCorp Serf closes that after an unknown command.
-func fetchRecent(ctx context.Context, o Options) (events, changes []rpc.RecentEvent) {
+func fetchRecent(ctx context.Context, o Options) (events, changes recentReply) {
 	client, err := o.Connect(ctx)
 	if err != nil {
-		return nil, nil
+		return recentReply{}, recentReply{}
 	}
 	defer client.Close()
-	events, err = client.RecentEvents(ctx)
+	events.list, err = client.RecentEvents(ctx)
 	if err != nil {
-		return nil, nil
+		return recentReply{}, recentReply{}
 	}
-	changes, _ = client.RecentChanges(ctx)
+	events.arrivedAt = time.Now()
+	changes.list, _ = client.RecentChanges(ctx) // without changes, readHistory uses the log
+	changes.arrivedAt = time.Now()
 	return events, changes
 }
 
-// eventRecords returns the records of the events before started. Their ages are those at now.
-func eventRecords(events []rpc.RecentEvent, started, now time.Time) []record {
+// recordsBefore returns the records of the events before started.
+func (r recentReply) recordsBefore(started time.Time) []record {
 	var list []record
-	for _, e := range events {
-		at := now.Add(-e.Age)
+	for _, e := range r.list {
+		at := r.arrivedAt.Add(-e.Age)
 		if at.After(started) {
 			break
 		}

@@ -149,10 +149,11 @@ func TestRecentEventsReplaceThoseOfTheLog(t *testing.T) {
 		{at: at(4), kind: "member-failed", name: "web1"}, {at: at(4), kind: "query", name: "load"},
 	}
 	age := func(second float64) time.Duration { return at(10).Sub(at(second)) }
-	recent := eventRecords([]rpc.RecentEvent{
+	reply := recentReply{arrivedAt: at(10), list: []rpc.RecentEvent{
 		{Event: "user", Name: "deploy", Payload: []byte("v\x1b"), Age: age(3.5)},
 		{Event: "query", Name: "load", Age: age(4.2)}, {Event: "user", Name: "live", Age: age(6)},
-	}, at(5), at(10))
+	}}
+	recent := reply.recordsBefore(at(5))
 	var got []string
 	for _, r := range withEvents(logged, recent) {
 		got = append(got, strings.TrimSpace(r.kind+" "+r.name+" "+r.text))
