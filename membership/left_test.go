@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/eventbus"
 	"serf/membership/snapshot"
 )
 
@@ -173,14 +174,18 @@ func TestUnsentEventsAreReported(t *testing.T) {
 					reported += n.Depth
 				}
 			}
-			for i := range 5000 {
+			const sent = 16_000 // more than the history, which a leave hands over
+			for i := range sent {
 				h.event(fmt.Sprint("e", i), strings.Repeat("x", 400))
 			}
 			stop(h)
 			w.run(time.Minute)
 			lost, arrived := int(h.Stats().EventLost), len(w.hosts[0].delivered)
-			if lost == 0 || reported != lost || lost+arrived != 5000 {
-				t.Errorf("of 5000 events, %d arrived, %d were dropped and %d reported", arrived, lost, reported)
+			// A handover may have delivered some events whose gossip was still queued at the end.
+			surplusMax := map[string]int{"leave": eventbus.InFlightMax}[name]
+			surplus := lost + arrived - sent
+			if lost == 0 || reported != lost || surplus < 0 || surplus > surplusMax {
+				t.Errorf("of %d events, %d arrived, %d were dropped and %d reported", sent, arrived, lost, reported)
 			}
 		})
 	}

@@ -268,10 +268,16 @@ func TestLeaveAfterAnOutageEndsBeforeItsDeadline(t *testing.T) {
 }
 
 func TestLeaveHandsOverABurstThatStillWaitsForGossip(t *testing.T) {
-	for _, hosts := range []int{2, 4} {
+	for _, c := range []struct {
+		hosts    int
+		isCutOff bool
+	}{{2, true}, {4, true}, {5, false}} {
+		hosts := c.hosts
 		w := uncheckedCluster(t, hosts)
 		received := countUserEvents(w)
-		w.Partition(0)
+		if c.isCutOff {
+			w.Partition(0)
+		}
 		w.Run(time.Minute)
 		const sent = 9000
 		for i := range sent {

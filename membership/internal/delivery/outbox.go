@@ -35,7 +35,8 @@ type outbox struct {
 	givenUp   uint64 // the Lamport time of the latest event that was abandoned or reported
 	handed    uint64 // a peer has accepted the events before this Lamport time, and spreads them
 	acksLeft  int    // of confirmationAcks
-	// hasTakenWaiting reports that a handover has filled the history: see storeWaiting.
+	// hasTakenWaiting reports that a handover has filled the history: see storeWaiting. It is reset
+	// once no event waits.
 	hasTakenWaiting bool
 }
 
@@ -129,7 +130,9 @@ func (p *Pipeline) keep(key eventbus.EventKey, large bool) {
 	if large {
 		o.large++
 	}
-	if large || !p.isLeaveKnown {
+	// An event that storeWaiting takes is never gossiped, so only the handover can confirm it.
+	reliesOnGossip := p.isLeaveKnown && !o.hasTakenWaiting
+	if large || !reliesOnGossip {
 		o.events = append(o.events, unconfirmed{key, large})
 	}
 }
