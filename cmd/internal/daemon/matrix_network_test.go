@@ -3,9 +3,13 @@ package daemon
 import (
 	"bufio"
 	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"math/big"
 	"net"
 	"net/http"
 	"net/netip"
@@ -69,7 +73,7 @@ func (n siteNetwork) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, err
 	switch {
 	case now.isDead || isDropped:
 		wait = time.Hour
-	case to.Port() == siteAPIPort || s.redirects:
+	case to.Port() == siteAPIPort || s.redirects || s.hasFrontProxy(to.Port()):
 		// The second service and the proxy always run, and have no queue.
 	case !now.isRunning():
 		failure.Err = os.NewSyscallError("connect", syscall.ECONNREFUSED)
@@ -110,8 +114,41 @@ func (s *matrixSite) connectTime(a *siteServer) time.Duration {
 	return max(0, s.stateOf(a).queue-siteBacklog)
 }
 
+func (s *matrixSite) hasFrontProxy(port uint16) bool {
+	return port == sitePort && (s.front == frontNeedsTLS || s.front == frontRedirects)
+}
+
+// peekedConn is a connection whose first bytes are already in a buffer.
+type peekedConn struct {
+	net.Conn
+	buffer *bufio.Reader
+}
+
+func (c peekedConn) Read(b []byte) (int, error) { return c.buffer.Read(b) }
+
+// acceptTLS terminates TLS if the client begins a handshake.
+func (s *matrixSite) acceptTLS(raw net.Conn) (_ net.Conn, isSecure bool) {
+	const handshakeRecord = 22
+	conn := peekedConn{raw, bufio.NewReader(raw)}
+	first, err := conn.buffer.Peek(1)
+	if err != nil || first[0] != handshakeRecord {
+		return conn, false
+	}
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	der, err := x509.CreateCertificate(nil, &x509.Certificate{SerialNumber: big.NewInt(1)}, &x509.Certificate{}, key.Public(), key)
+	if err != nil {
+		s.t.Error(err)
+	}
+	certificate := tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+	return tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{certificate}, SessionTicketsDisabled: true}), true
+}
+
 func (s *matrixSite) serve(conn net.Conn, a *siteServer, port uint16) {
 	defer conn.Close()
+	isSecure := false
+	if port == sitePort && s.front == frontNeedsTLS {
+		conn, isSecure = s.acceptTLS(conn)
+	}
 	request, err := http.ReadRequest(bufio.NewReader(conn))
 	if err != nil {
 		return // a TCP check
@@ -123,7 +160,10 @@ func (s *matrixSite) serve(conn net.Conn, a *siteServer, port uint16) {
 	}()
 	time.Sleep(time.Millisecond)
 	status, location := http.StatusOK, ""
-	if port != siteAPIPort {
+	switch {
+	case port == sitePort && s.front != frontServesPage:
+		status, location = s.handleInFront(closed, a, isSecure)
+	case port != siteAPIPort:
 		status, location = s.handle(closed, a, request)
 	}
 	switch {
@@ -152,6 +192,24 @@ func (s *matrixSite) handle(closed <-chan struct{}, a *siteServer, r *http.Reque
 		return http.StatusFound, "/login"
 	}
 	return http.StatusOK, ""
+}
+
+// handleInFront returns the response of a port for requests that does not serve the health page.
+func (s *matrixSite) handleInFront(closed <-chan struct{}, a *siteServer, isSecure bool) (status int, location string) {
+	switch {
+	case s.front == frontRedirects:
+		return http.StatusMovedPermanently, "https://www.example.com/healthz"
+	case s.front == frontNeedsTLS && !isSecure:
+		return http.StatusBadRequest, ""
+	}
+	status = s.respond(closed, a)
+	switch {
+	case status != noResponse:
+		return http.StatusNotFound, ""
+	case s.front == frontNeedsTLS:
+		return http.StatusBadGateway, ""
+	}
+	return noResponse, ""
 }
 
 // respond waits like a request for the health page, and returns its status or noResponse.

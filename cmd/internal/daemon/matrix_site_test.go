@@ -64,7 +64,18 @@ type siteQuirks struct {
 	hasShortBacklog bool          // in a peak, most of the wait is that for the connection
 	hasReload       bool          // a command passes the file to the load balancer
 	hasOlderServer  bool          // see asInLastRelease
+	front           frontPort
 }
+
+// frontPort is what the port for requests does with a check that belongs to the health port.
+type frontPort int
+
+const (
+	frontServesPage frontPort = iota
+	frontLacksPage            // the application responds with status 404, after its queue
+	frontNeedsTLS             // a proxy responds to plain HTTP with status 400
+	frontRedirects            // a proxy redirects all requests to port 443
+)
 
 type appState int
 

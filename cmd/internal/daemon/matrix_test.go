@@ -73,6 +73,11 @@ func (m matrixSituation) with(quirks siteQuirks) matrixSituation {
 	return m
 }
 
+// behind selects the set-up whose health port is blocked, and gives it this port for requests.
+func (m matrixSituation) behind(front frontPort) matrixSituation {
+	return m.only(func(s siteSetup) bool { return s.isDropped }).with(siteQuirks{front: front})
+}
+
 // runsCode selects the checks that run the application's code. No other can see a hang or an error.
 func runsCode(s siteSetup) bool { return !s.isStatic && s.agent != "tcp" }
 
@@ -120,6 +125,16 @@ var listSituations = []matrixSituation{
 		s.nextReloadFails().breaks(appCrashed).leavesWithin(11 * second)
 		s.reloadsLack(victim)
 	}).with(siteQuirks{hasReload: true}),
+
+	row("tls-only+peak", func(s *matrixSite) { s.peak().allStay() }).behind(frontNeedsTLS),
+	row("tls-only+crash", func(s *matrixSite) { s.breaks(appCrashed).leavesWithin(9 * second) }).behind(frontNeedsTLS),
+	row("tls-only+peak+crash", func(s *matrixSite) { s.peak().breaks(appCrashed).leavesWithin(9 * second) }).behind(frontNeedsTLS),
+	row("redirect-only+peak", func(s *matrixSite) { s.peak().allStay() }).behind(frontRedirects),
+	// Nothing that the load balancer can reach tells this crash from the beginning of a peak.
+	row("redirect-only+crash", func(s *matrixSite) { s.breaks(appCrashed).leavesWithin(39 * second) }).behind(frontRedirects),
+	row("no-page+peak", func(s *matrixSite) { s.peak().allStay() }).behind(frontLacksPage),
+	row("no-page+crash", func(s *matrixSite) { s.breaks(appCrashed).leavesWithin(9 * second) }).behind(frontLacksPage),
+	row("no-page+hang", func(s *matrixSite) { s.breaks(appHangs).leavesWithin(13 * second) }).behind(frontLacksPage),
 }
 
 // releaseSituations begin when all servers have installed v1.

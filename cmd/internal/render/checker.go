@@ -176,14 +176,14 @@ func (c *checker) attempt(ctx context.Context, t target) attempt.Result {
 
 // measure makes an attempt that waits as long as a busy server may take.
 func (c *checker) measure(ctx context.Context, t target) attempt.Result {
-	how := *c.checks[t.service]
-	if t.isBlocked {
-		how = how.StandIn()
-	}
+	how := c.checks[t.service]
 	// In a peak, the listen queue can be full, and then even the connection is late.
 	connectLimit := attempt.BusyMax
 	if t.mayBeDead || c.mayBeBlocked(t) {
 		connectLimit = c.timing.checkTimeout
+	}
+	if t.isBlocked {
+		return how.StandInAt(ctx, t.addr, connectLimit, attempt.BusyMax)
 	}
 	return how.AttemptAt(ctx, t.addr, connectLimit, attempt.BusyMax).Strict()
 }

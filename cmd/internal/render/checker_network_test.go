@@ -86,6 +86,27 @@ func TestWaitForAConnectionDependsOnTheTarget(t *testing.T) {
 	}
 }
 
+func TestStandInPassesWithoutProofOfAQueue(t *testing.T) {
+	for name, c := range map[string]struct {
+		server       queuedServer
+		maySkipQueue bool
+	}{
+		"the page":              {queuedServer{status: 200}, false},
+		"the page, redirected":  {queuedServer{status: 200, redirects: true}, false},
+		"no such page":          {queuedServer{status: 404}, true},
+		"only redirects":        {queuedServer{status: 302}, true},
+		"status 400 and no TLS": {queuedServer{status: 400}, true},
+		"not HTTP":              {queuedServer{status: 0}, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			checker := c.server.checker(t, "http://localhost:8081/")
+			r := checker.attempt(t.Context(), target{service: "http", addr: queuedAddr, isTimed: true, isBlocked: true})
+			testutil.Want(t, name+": kind", r.Kind, attempt.Passed)
+			testutil.Want(t, name+": may skip the queue", r.MaySkipQueue, c.maySkipQueue)
+		})
+	}
+}
+
 func TestErrorBehindARedirectCountsOnceThePageHasWorked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &queuedServer{redirects: true}

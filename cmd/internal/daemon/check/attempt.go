@@ -76,20 +76,6 @@ func (c Check) AttemptAt(ctx context.Context, addr netip.AddrPort, connectLimit,
 	})
 }
 
-// HasOwnPort reports whether c connects to another port than that of the server at addr.
-func (c Check) HasOwnPort(addr netip.AddrPort) bool {
-	return c.urlPort != 0 && c.urlPort != addr.Port()
-}
-
-// StandIn returns a check that only times the port for requests, for a check that has its own
-// port. Any status below 500 passes it, because the page may exist only on the other port.
-func (c Check) StandIn() Check {
-	c.urlPort = 0
-	c.tls = false
-	c.isStandIn = true
-	return c
-}
-
 // hasExpired does not depend on the timer of ctx, which may fire after that of a connection.
 func hasExpired(ctx context.Context) bool {
 	deadline, hasDeadline := ctx.Deadline()
@@ -122,8 +108,8 @@ func (c Check) request(ctx context.Context, raw net.Conn, addr netip.AddrPort) (
 		// No secret is sent. A certificate that expires would take all servers out together.
 		secure := tls.Client(raw, &tls.Config{ServerName: c.hostName(), InsecureSkipVerify: true})
 		defer secure.Close()
-		if err := secure.Handshake(); err != nil {
-			return nil, fmt.Errorf("no TLS handshake: %s", quote(err.Error()))
+		if err := c.handshake(ctx, secure); err != nil {
+			return nil, fmt.Errorf("%w: %s", errNoHandshake, quote(err.Error()))
 		}
 		conn = secure
 	}
@@ -135,14 +121,22 @@ func (c Check) request(ctx context.Context, raw net.Conn, addr netip.AddrPort) (
 	return get(conn, headers, c.path)
 }
 
+var errNoHandshake = errors.New("no TLS handshake")
+
+func (c Check) handshake(ctx context.Context, conn *tls.Conn) error {
+	if c.handshakeMax == 0 {
+		return conn.Handshake()
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.handshakeMax)
+	defer cancel()
+	return conn.HandshakeContext(ctx)
+}
+
 // judge returns nil, a redirect or a failure.
 func (c Check) judge(response *http.Response) error {
 	target := location(response)
 	switch class := response.StatusCode / 100; {
 	case class == 2:
-		return nil
-	case class == 4 && c.isStandIn:
-		// The response has waited in the queue, which is all that a stand-in measures.
 		return nil
 	case class == 3 && c.urlPort == 0 && target == "":
 		// A status such as 304 leads to no other page.

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"serf/agent/shared/procgroup"
 	"serf/agent/shared/servicetag"
@@ -27,7 +28,8 @@ type Check struct {
 	tls     bool
 
 	isForwarded bool // asks as a load balancer that has received HTTPS; see follow
-	isStandIn   bool // see StandIn
+	// handshakeMax limits the TLS handshake. If it is 0, only the limit of the request applies.
+	handshakeMax time.Duration
 
 	network Network // nil for that of this host
 }

@@ -39,19 +39,26 @@ const (
 	warmUp = 20 * time.Second
 	// witnessesMax limits the announced servers that are timed.
 	witnessesMax = 3
+	// blindWaitMin is the least wait from which a server counts as broken if the responses of the
+	// others may skip their queues. Its own first attempt spends 2 s on the blocked health port.
+	blindWaitMin = 3 * time.Second
 )
 
 // stopwatch has the timed checks of one server.
 type stopwatch struct {
 	// nextAt is when the attempt that has no result yet begins. It can be in the future.
 	nextAt time.Time
-	// hasResult reports that an attempt has ended. The other fields are zero until then.
+	// hasResult reports that an attempt has ended. The fields about attempts are zero until then.
 	hasResult bool
 	// took and hasFailed describe the latest attempt.
 	took      time.Duration
 	hasFailed bool
 	// lateAt is the end of the last attempt that passed after lateAfter or more, or zero.
 	lateAt time.Time
+	// isBlind reports that the latest attempt cannot show a queue; see attempt.Result.MaySkipQueue.
+	isBlind bool
+	// blindUntil is when isBlind no longer keeps the server. Only extendBlind changes it.
+	blindUntil time.Time
 }
 
 // wait returns how long the server takes to respond, at least.
@@ -65,7 +72,8 @@ func (s *stopwatch) mayBeBusy(now time.Time) bool {
 	isWaiting := now.Sub(s.nextAt) >= lateAfter
 	// Its agent needs some seconds to notice that the queue has gone.
 	wasJustLate := now.Sub(s.lateAt) < recoverWithin
-	return !s.hasFailed && (isWaiting || wasJustLate)
+	mayHideQueue := s.isBlind && now.Before(s.blindUntil)
+	return !s.hasFailed && (isWaiting || wasJustLate || mayHideQueue)
 }
 
 // paceMax limits the remembered pace. A longer one would keep no further server, but would be
@@ -97,6 +105,7 @@ func (l *List) RecordTime(now time.Time, name string, addr netip.AddrPort, took 
 	w.hasResult = true
 	w.took = took
 	w.hasFailed = !r.HasPassed()
+	w.isBlind = r.MaySkipQueue && took < lateAfter
 	if w.hasFailed {
 		// An error, early or late, says nothing about the queues.
 		return
@@ -129,6 +138,7 @@ func (l *List) quickest(now time.Time) (wait time.Duration, exists bool) {
 // markBusy sets isBusy of all entries, and returns the servers to time.
 func (l *List) markBusy(now time.Time) (timed []Server) {
 	hasNewcomer := l.chooseTimed(now)
+	l.extendBlind(now)
 	limit := l.waitMax(now, hasNewcomer)
 	for _, e := range l.timed {
 		timed = append(timed, e.Server)
@@ -145,10 +155,38 @@ func (l *List) markBusy(now time.Time) (timed []Server) {
 	return timed
 }
 
+// extendBlind sets how long the timed servers stay if their queues cannot be seen.
+//
+// Suppose that the health port is blocked, and a proxy redirects all requests to the other port. A
+// crash then looks like the beginning of a peak. But a peak soon takes down the other servers too,
+// so a server leaves only if another one is still up after attempt.BusyMax, or has recovered.
+func (l *List) extendBlind(now time.Time) {
+	if len(l.timed) == 0 {
+		return
+	}
+	isAnyUp := slices.ContainsFunc(l.Last, func(s Server) bool {
+		e := l.Known[s.Name]
+		return e != nil && !e.Left && e.isWitness()
+	})
+	recoveryEnd := now.Add(recoverWithin)
+	for _, e := range l.timed {
+		w := e.watch
+		switch {
+		case w.blindUntil.IsZero() || !e.seemsDown():
+			w.blindUntil = now.Add(attempt.BusyMax)
+		case !isAnyUp && w.blindUntil.Before(recoveryEnd):
+			w.blindUntil = recoveryEnd
+		}
+	}
+}
+
 // waitMax returns the wait from which a server counts as broken.
 func (l *List) waitMax(now time.Time, hasNewcomer bool) time.Duration {
 	wait, exists := l.quickest(now)
 	limit := outlierFactor * max(wait, l.pace.get(now))
+	if slices.ContainsFunc(l.timed, func(e *entry) bool { return e.watch.isBlind }) {
+		limit = max(limit, blindWaitMin)
+	}
 	switch {
 	case exists:
 		return limit

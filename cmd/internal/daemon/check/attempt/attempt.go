@@ -41,6 +41,9 @@ type Result struct {
 	Kind Kind
 	// Err explains a failure to the operator. It is nil exactly if Kind is Passed.
 	Err error
+	// MaySkipQueue marks a pass that a proxy may have given without the application, such as a
+	// redirect. If it is prompt, it does not show that the application has no queue.
+	MaySkipQueue bool
 }
 
 // HasPassed reports whether the kind is Passed.
