@@ -150,10 +150,10 @@ func (c *checker) repeat(ctx context.Context, s *series) {
 }
 
 // mayBeBlocked reports whether a silent port makes the check of t use the port for requests. Only a
-// timed check does so. Its stand-in passes with status 404, and must not list the host of another
-// site that has taken over a failed server's address.
+// timed check does so, because it can keep a server, but not add one. Its stand-in passes with status
+// 404, and must not list the host of another site that has taken over a failed server's address.
 func (c *checker) mayBeBlocked(t target) bool {
-	if !t.isTimed || t.mayBeDead || t.isBlocked {
+	if !t.isTimed || t.isBlocked {
 		return false
 	}
 	return c.checks[t.service].HasOwnPort(t.addr)
