@@ -328,6 +328,14 @@ func (s *Server) isStillBusy() bool {
 	return s.wasBusy && s.host.Check.mayBeBusy() && isUncommitted
 }
 
+// wasLatelyBusy reports that timeouts have recently taken the service down. If a load balancer
+// removes the late servers in a peak, each of them recovers for some seconds, and an install can
+// begin just then.
+func (s *Server) wasLatelyBusy(now time.Time) bool {
+	since := now.Add(-attempt.BusyMax)
+	return s.busyAt.After(since) && s.uptime.wasDownSince(since)
+}
+
 // isUnsteady reports whether the installed version has been down lately. One that crashes in a loop
 // serves at some moments, and must not be taken for one that works.
 func (s *Server) isUnsteady(now time.Time) bool {

@@ -356,7 +356,7 @@ func (s *Server) runScript(now time.Time) {
 	}
 	s.effects.Script = script
 	s.wantedWasDown = s.wantedWasDown || (j.wasDown && !s.state.Held && s.state.Version == s.state.wanted())
-	s.wasBusy = j.mayBeBusy && !j.wasDown && !j.installsRecord()
+	s.wasBusy = (j.mayBeBusy || s.wasLatelyBusy(now)) && !j.wasDown && !j.installsRecord()
 	s.state.beginScript(j)
 	j.hasRun, j.hasRunRecord, s.rollback = true, j.installsRecord(), ""
 	j.enter(now, running)
