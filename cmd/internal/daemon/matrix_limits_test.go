@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/cmd/internal/daemon/check"
 )
@@ -20,6 +21,8 @@ type knownLimit struct {
 	// always are the faults that each cell has. sometimes are those that depend on the order of
 	// events in the same instant. A cell fails for any other fault, and if it lacks one of always.
 	always, sometimes []fault
+	// lastsMax is the longest time for which each of these faults may make the list wrong.
+	lastsMax time.Duration
 }
 
 const (
@@ -33,53 +36,74 @@ const (
 	hasNotWorked = "a new agent has never seen the page behind the redirect work"
 	// The remedy is a longer -drain.
 	hidesQueue = "the check does not show that the queue outlasts -drain"
+	// Otherwise a single degraded server would stay in use.
+	isOutlier = "the last server with the slower version is much later than the others"
 )
 
 var knownLimits = []knownLimit{
 	{
 		reason: cannotTime, setups: "script-tcp",
 		situations: "peak peak+agent-dies peak+lb-agent-restarts peak+render-restarts peak+full-backlog",
-		always:     []fault{othersUnlisted, victimUnlisted},
+		always:     []fault{othersUnlisted, victimUnlisted}, lastsMax: 65 * second,
 	},
-	{reason: cannotTime, setups: "script-tcp", situations: "agent-dies+peak", always: []fault{othersUnlisted}},
+	{
+		reason: cannotTime, setups: "script-tcp", situations: "agent-dies+peak",
+		always: []fault{othersUnlisted}, lastsMax: 65 * second,
+	},
 	{
 		reason: cannotTime, setups: "script-tcp", servers: 5,
 		situations: "peak+crash peak+hang peak+500 peak+host-dies",
-		always:     []fault{othersUnlisted},
+		always:     []fault{othersUnlisted}, lastsMax: 75 * second,
 	},
 	{
 		// Both servers count as down, and a list keeps the last ones.
 		reason: cannotTime, setups: "script-tcp", servers: 2,
 		situations: "peak+crash peak+hang peak+500 peak+host-dies",
-		always:     []fault{othersUnlisted, victimStays},
+		always:     []fault{othersUnlisted, victimStays}, lastsMax: 65 * second,
 	},
 	{
 		reason: cannotTime, setups: "script-tcp", servers: 5,
-		situations: "peak+good-release good-release+peak peak+release-500 peak+release-crash peak+release-hang",
-		always:     []fault{severalUnlisted},
+		situations: "peak+good-release peak+faster-release good-release+peak " +
+			"peak+release-500 peak+release-crash peak+release-hang",
+		always: []fault{severalUnlisted}, lastsMax: 150 * second,
 	},
 	{
-		// The first server with the fix is the only one in the list, and stays overloaded.
-		reason: cannotTime, setups: "script-tcp", situations: "peak+faster-release",
-		sometimes: []fault{endsWith(2, "v1")},
+		// The server is unlisted from when its agent is reported as failed until the cell ends.
+		reason: cannotCheck, setups: "dropped", situations: "agent-dies",
+		always: []fault{victimUnlisted}, lastsMax: 88 * second,
 	},
 	{
-		reason: cannotCheck, setups: "dropped", situations: "agent-dies agent-dies+peak peak+agent-dies",
-		always: []fault{victimUnlisted},
+		reason: cannotCheck, setups: "dropped", situations: "agent-dies+peak",
+		always: []fault{victimUnlisted}, lastsMax: 123 * second,
+	},
+	{
+		// The server stays until the peak is over.
+		reason: cannotCheck, setups: "dropped", situations: "peak+agent-dies",
+		always: []fault{victimUnlisted}, lastsMax: 47 * second,
 	},
 	{
 		// All checks fail, so all servers stay, unless one result comes a step later than the
 		// others.
 		reason: cannotCheck, setups: "dropped", situations: "lb-agent-restarts",
-		sometimes: []fault{othersUnlisted, victimUnlisted},
+		sometimes: []fault{othersUnlisted, victimUnlisted}, lastsMax: 12 * second,
 	},
 	{
-		reason: hasNotWorked, setups: "redirect", situations: "500+agent-restarts hang+agent-restarts",
-		always: []fault{victimStays},
+		// The server is listed from the restart until the cell ends, but not before.
+		reason: hasNotWorked, setups: "redirect", situations: "500+agent-restarts",
+		always: []fault{victimStays}, lastsMax: 71 * second,
 	},
 	{
-		reason: hidesQueue, setups: "static tcp", situations: "peak+good-release peak+release-crash",
+		reason: hasNotWorked, setups: "redirect", situations: "hang+agent-restarts",
+		always: []fault{victimStays}, lastsMax: 40 * second,
+	},
+	{
+		reason: hidesQueue, setups: "static tcp", situations: "peak+good-release peak+faster-release peak+release-crash",
 		always: []fault{requestsCutOff},
+	},
+	{
+		reason: isOutlier, setups: "plain redirect strict port dropped script", servers: 5,
+		situations: "peak+faster-release",
+		sometimes:  []fault{severalUnlisted}, lastsMax: 12 * second,
 	},
 }
 
@@ -91,20 +115,26 @@ func (l knownLimit) has(c matrixCell) bool {
 }
 
 // judge compares the faults of a cell, each with its details, with those that are known.
-func (c matrixCell) judge(t *testing.T, faults map[fault]string) {
+func (c matrixCell) judge(t *testing.T, faults map[fault]faultDetails) {
 	var limit knownLimit
 	i := slices.IndexFunc(knownLimits, func(l knownLimit) bool { return l.has(c) })
 	if i >= 0 && !*matrixStrict {
 		limit = knownLimits[i]
 	}
+	hasUsualTiming := *matrixDelay == 0 && *matrixInterval == check.DefaultInterval
 	for _, f := range slices.Sorted(maps.Keys(faults)) {
-		if slices.Contains(limit.always, f) || slices.Contains(limit.sometimes, f) {
-			t.Logf("known limit: %s (%s), because %s", f, faults[f], limit.reason)
-		} else {
-			t.Errorf("wrong: %s (%s)", f, faults[f])
+		details := faults[f]
+		isKnown := slices.Contains(limit.always, f) || slices.Contains(limit.sometimes, f)
+		switch {
+		case !isKnown:
+			t.Errorf("wrong: %s (%s)", f, details.text)
+		case details.lasted > limit.lastsMax && hasUsualTiming:
+			t.Errorf("wrong: %s (%s, but its known limit allows %v)", f, details.text, limit.lastsMax)
+		default:
+			t.Logf("known limit: %s (%s), because %s", f, details.text, limit.reason)
 		}
 	}
-	if *matrixDelay != 0 || *matrixInterval != check.DefaultInterval {
+	if !hasUsualTiming {
 		return // with another timing, a cell may escape its limit
 	}
 	for _, f := range limit.always {

@@ -30,6 +30,13 @@ const (
 	slowRepair       fault = "the fix for an outage takes too long"
 )
 
+// faultDetails describes a fault of one cell.
+type faultDetails struct {
+	text string
+	// lasted is the total time for which the list was wrong. It is 0 for other faults.
+	lasted time.Duration
+}
+
 // endsWith is the fault of a release with this exit status, after which the servers have these
 // versions.
 func endsWith(status int, versions ...string) fault {
@@ -38,7 +45,7 @@ func endsWith(status int, versions ...string) fault {
 
 // wrong notes a fault. Only the goroutine of the test may call it.
 func (s *matrixSite) wrong(f fault, format string, args ...any) {
-	s.faults[f] = fmt.Sprintf(format, args...)
+	s.faults[f] = faultDetails{text: fmt.Sprintf(format, args...)}
 }
 
 // never notes the fault f if any moment has been bad.
@@ -52,7 +59,7 @@ func (s *matrixSite) never(f fault, isBad func(siteMoment) bool) {
 		}
 	}
 	if total > 0 {
-		s.wrong(f, "for %v", total)
+		s.faults[f] = faultDetails{text: fmt.Sprint("for ", total), lasted: total}
 	}
 }
 

@@ -130,7 +130,7 @@ type matrixSite struct {
 	*runtest.World
 	t      *testing.T
 	dir    string
-	faults map[fault]string // with their details
+	faults map[fault]faultDetails
 
 	stopRender func()
 	renderLog  siteLog
@@ -179,7 +179,7 @@ func newMatrixSite(t *testing.T, setup siteSetup, size siteSize, quirks siteQuir
 	}
 	s := &matrixSite{
 		siteSetup: setup, siteSize: size, siteQuirks: quirks,
-		t: t, dir: t.TempDir(), faults: map[fault]string{}, load: siteQuiet,
+		t: t, dir: t.TempDir(), faults: map[fault]faultDetails{}, load: siteQuiet,
 	}
 	for i := 1; i <= s.servers; i++ {
 		s.all = append(s.all, &siteServer{name: fmt.Sprint("n", i), index: i, version: "v1", exited: make(chan struct{})})

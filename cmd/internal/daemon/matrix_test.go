@@ -153,7 +153,7 @@ var releaseSituations = []matrixSituation{
 		only(hasScript).with(siteQuirks{hasLock: true}),
 
 	row("peak+good-release", func(s *matrixSite) { s.longPeak().releasesOrReverts("v2") }),
-	row("peak+faster-release", func(s *matrixSite) { s.longPeak().installs("fast") }),
+	row("peak+faster-release", func(s *matrixSite) { s.longPeak().releases("fast") }),
 	row("peak+release-500", func(s *matrixSite) { s.longPeak().rejects("fails", 1) }).only(runsCode),
 	row("peak+release-crash", func(s *matrixSite) { s.longPeak().rejects("crashes", 1) }),
 	row("peak+release-hang", func(s *matrixSite) { s.longPeak().rejects("hangs", 1) }).only(runsCode),
