@@ -262,12 +262,20 @@ func (t Table) Previous(names []string) (map[string]string, error) {
 		}
 		texts[name] = e.Was
 	}
+	var all, missing []string
 	for _, name := range slices.Sorted(maps.Keys(t.Entries)) {
 		e := t.Entries[name]
-		if _, isNamed := texts[name]; !isNamed && e.isWrittenWith(first) && e.Text != e.Was {
-			return nil, fmt.Errorf("%w %s without %s, which changed with it; "+
-				"name all of them, or set the previous text", ErrUndo, names[0], name)
+		if _, isNamed := texts[name]; isNamed {
+			all = append(all, name)
+		} else if e.isWrittenWith(first) && e.Text != e.Was {
+			all = append(all, name)
+			missing = append(missing, name)
 		}
+	}
+	if len(missing) > 0 {
+		return nil, fmt.Errorf("%w %s without %s, which changed with it; "+
+			"to undo the whole change, run serf values -undo %s",
+			ErrUndo, names[0], strings.Join(missing, ", "), strings.Join(all, " -undo "))
 	}
 	return texts, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -165,6 +166,21 @@ func TestUndoNeverCombinesTwoChanges(t *testing.T) {
 		s.setAll(0, map[string]string{"host": "db3", "port": "6432"})
 		s.undo(0, "host") // the port is the same as before
 		s.wantAll(failover)
+	})
+}
+
+func TestPartialUndoPrintsTheWholeCommand(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		before := map[string]string{"host": "db1", "name": "shop", "port": "5432", "user": "a"}
+		s.setAll(0, before)
+		s.setAll(0, map[string]string{"host": "db2", "name": "shop", "port": "6432", "user": "b"})
+		_, err := s.hosts[0].agent.UndoValues(s.t.Context(), "port")
+		_, flags, _ := strings.Cut(fmt.Sprint(err), "run serf values ")
+		if flags != "-undo host -undo port -undo user" {
+			s.t.Fatalf("got %v", err)
+		}
+		s.undo(0, strings.Fields(strings.ReplaceAll(flags, "-undo", ""))...)
+		s.wantAll(before)
 	})
 }
 
