@@ -48,6 +48,7 @@ const (
 	seeClock     = "see the manual: reference/doctor.md#clocks"
 	seeEvents    = "see the manual: reference/doctor.md#events-and-handlers"
 	seeLabels    = "see the manual: joining.md#add-a-label-to-a-running-cluster"
+	seeLockOut   = "see the manual: keys.md#if-a-host-missed-the-lock-out"
 	seeNames     = "see the manual: reference/doctor.md#names"
 	seeNetwork   = "see the manual: reference/doctor.md#routes-and-packet-sizes"
 	seeResources = "see the manual: reference/doctor.md#resources"

@@ -121,7 +121,7 @@ func (c *conclusion) absence(p *peer) finding {
 		}
 	}
 	if f.result == Warn && !p.isAlive() {
-		f.remedy += "; if the member is gone for good: " + forceLeave(p.name, p.tags)
+		f.remedy += "; if the member is gone for good: " + prune(p.name)
 	}
 	f.peer = p
 	f.id = cmp.Or(f.id, "peer")

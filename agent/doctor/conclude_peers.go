@@ -14,7 +14,6 @@ import (
 	"serf/agent"
 	"serf/agent/internal/diag"
 	"serf/agent/journal"
-	"serf/agent/shared/servicetag"
 	"serf/swim"
 	"serf/transport/sockerr"
 )
@@ -93,9 +92,9 @@ func (c *conclusion) privateMembers() {
 		Remedy: "check that the host is up and connected, and start the agent there; " +
 			"if it is already running, one side may have missed a rotation: run serf doctor there, and " + comparePrimary + "; "}
 	if len(private) == 1 {
-		check.Remedy += "if the member is gone for good: " + forceLeave(private[0].name, nil)
+		check.Remedy += "if the member is gone for good: " + prune(private[0].name)
 	} else {
-		check.Remedy += "serf info lists them as lost_names; remove only those that are gone for good: serf force-leave NAME"
+		check.Remedy += "serf info lists them as lost_names; remove only those that are gone for good: serf force-leave -prune NAME"
 	}
 	if slices.ContainsFunc(private, c.isNamed) {
 		check.Result = Fail
@@ -174,19 +173,8 @@ func (c *conclusion) isSilent(p *peer) bool {
 // hasStopped reports whether a member is failed because its agent stopped while its host was up.
 func (p *peer) hasStopped() bool { return p.isFailed() && p.failure.Cause == agent.CauseStopped }
 
-// forceLeave returns the command that removes a member with these tags.
-func forceLeave(name string, tags servicetag.Tags) string {
-	if len(tags.Lists()) > 0 {
-		// Releases also wait for a load balancer that has left.
-		return prune(name)
-	}
-	if isTakenForFlag(name) {
-		return seeNames
-	}
-	return "serf force-leave " + asArgument(name)
-}
-
-// prune returns the command that removes a member from all lists.
+// prune returns the command that removes a member from all lists. Marking it as left would not be
+// enough, because releases also wait for a load balancer that has left.
 func prune(name string) string {
 	if isTakenForFlag(name) {
 		return seeNames
@@ -530,7 +518,8 @@ const (
 	replaceKey     = "if both agents belong to the same cluster, then on each host with a different primary key, " +
 		"copy the cluster's key file, rename the keyring file if there is one, " +
 		"and restart the agent with that file as encrypt_key_file and without encrypt_key" + restartsAnywhere +
-		"; a HashiCorp Serf agent needs its keyring file, so its steps differ; " + seeRotation
+		"; a HashiCorp Serf agent needs its keyring file, so its steps differ; " + seeRotation +
+		"; if that host missed a lock-out, these steps are not enough; " + seeLockOut
 )
 
 // mismatch explains the reply of an agent that cannot exchange gossip with this one.

@@ -156,7 +156,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		}, "^fail conflict: members list this agent at its former address 10.0.0.9.* => fix -advertise"},
 		{"former address", claimed(conflict{hasFailed: true}), ""},
 
-		{"killed", gone(diag.Refused), "^warn peer: n2 .*the agent has stopped.*serf force-leave n2$"},
+		{"killed", gone(diag.Refused), "^warn peer: n2 .*the agent has stopped.*serf force-leave -prune n2$"},
 		{"killed and named", gone(diag.Refused, func(e *evidence, _ *peer) {
 			e.local.named, e.members[0].failure, e.members[0].failedFor = "n2", agent.Failure{Cause: agent.CauseReported, Reporter: "n3"}, time.Minute
 		}), `^fail peer: n2 .*the agent has stopped.*; last failure of n2 1m0s ago \(reported by n3\)`},
@@ -195,7 +195,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"silence, but it sends", gone(diag.NoAnswer, heard(address(2))), " => open .* with: ip neigh show 10.0.0.2$"},
 		{"silence in a tunnel", gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.link.hardware = "" }), "may be dropping the packets => ping .* route to it; if the member is gone"},
 
-		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => compare .* rename the keyring file"},
+		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => compare .* rename the keyring file.*#if-a-host-missed-the-lock-out"},
 		{"other key everywhere", everywhere(gone(diag.OtherKey)), "^fail key: 3 members .*start with this host"},
 		{"missed install", gone(diag.LacksKey), "one side missed a key change => compare primary_keys .*the cluster's newest key"},
 		{"packets with another label", everywhere(func(e *evidence, p *peer) {
@@ -315,9 +315,9 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"this agent was repaired", func(_ *evidence, p *peer) { p.failuresSeen = 5 }, "=> if the cause is already fixed"},
 		{"member was repaired", failedBefore(3, agent.CauseNoResponse), "=> .*if the cause is already fixed"},
 		{"member only in the snapshot", func(e *evidence, _ *peer) { e.private = []*peer{{name: "n9"}} },
-			"^warn peer: n9: .*snapshot.* => .*gone for good: serf force-leave n9$"},
+			"^warn peer: n9: .*snapshot.* => .*gone for good: serf force-leave -prune n9$"},
 		{"named member only in the snapshot", func(e *evidence, _ *peer) { e.private, e.local.named = []*peer{{name: "n8"}, {name: "n9"}}, "n9" },
-			"^fail peer: 2 members .*snapshot.* => .*gone for good: serf force-leave NAME$"},
+			"^fail peer: 2 members .*snapshot.* => .*gone for good: serf force-leave -prune NAME$"},
 		{"snapshot of a doubtful agent", func(e *evidence, _ *peer) { e.private, e.local.doubtful = []*peer{{name: "n9"}}, true }, ""},
 		{"named member that is remembered", gone(diag.Refused, func(e *evidence, p *peer) { p.absentFor, e.local.named = time.Hour, "n2" }),
 			"peer: n2 .*; n2 has been absent for 1h0m0s => "},
@@ -622,7 +622,7 @@ func TestNamesInRemediesAreQuoted(t *testing.T) {
 	e := healthyEvidence()
 	e.members[0].name = "a; reboot"
 	gone(diag.Refused)(e, e.members[0])
-	if got := lines(conclude(e), Warn); len(got) != 1 || !strings.HasSuffix(got[0], "serf force-leave 'a; reboot'") {
+	if got := lines(conclude(e), Warn); len(got) != 1 || !strings.HasSuffix(got[0], "serf force-leave -prune 'a; reboot'") {
 		t.Errorf("got %q", got)
 	}
 	e = healthyEvidence()

@@ -40,7 +40,7 @@ func (r *run) checkBalancers() {
 			Text: fmt.Sprintf("releases of %s fail,%s because the load balancer %s has %v and cannot confirm drains",
 				shorten(blocked), when, quote(m.Name), m.Status),
 			Remedy: "check that the host is up and connected, and start the agent there; if the member is gone for good: " +
-				forceLeave(m.Name, m.Tags)})
+				prune(m.Name)})
 	}
 }
 

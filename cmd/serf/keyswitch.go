@@ -47,6 +47,7 @@ func (k *keyRun) switchWithout(names []string) error {
 	k.warn()
 	k.announce(fmt.Sprintf("Only the new key is accepted, by %s; now put it in their key files and in your images",
 		display.Count(r.NumResp, "member")))
+	k.announce("If a trusted host was down, reset it when it is back; see the manual: keys.md#if-a-host-missed-the-lock-out")
 	k.announce("Any host with the old key could change values; review them with serf values -history")
 	return nil
 }

@@ -49,7 +49,7 @@ var storiesOfRuns = []story{
 		s.kill("web3")
 		s.awaitMembers("ci", "-status=failed", "web2", "web3")
 		s.follow(s.end(s.command("run", rolling+"deploy v1"), 1))
-		s.awaitMembers("ci", "-status=left", "web2", "web3")
+		s.awaitMembers("ci", "", "ci", "web1")
 		s.end(s.command("run", rolling+"deploy v1"), 0)
 	}},
 	{advice.ResumeCheck, "ResumeCheck", func(s *stage) {

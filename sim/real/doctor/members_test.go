@@ -73,7 +73,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			}
 			remedy := w.diagnoseQuickly(m[0], "^fail cluster: this agent is isolated", "^fail peer: ")
 			for _, a := range m[1:] {
-				w.paste(m[0], strings.Replace(w.part(remedy, "serf force-leave NAME"), "NAME", a.Node, 1))
+				w.paste(m[0], strings.Replace(w.part(remedy, "serf force-leave -prune NAME"), "NAME", a.Node, 1))
 			}
 			w.start(1)
 			w.cured(m[0])
@@ -172,7 +172,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m := w.start(3)
 			w.restart(m[2:], "-node=successor")
 			w.awaitFailure(m[0], m[2])
-			w.paste(m[0], w.part(w.diagnose(m[0], "peer: n3 .*its address now leads to successor"), `serf force-leave \w+`))
+			w.paste(m[0], w.part(w.diagnose(m[0], "peer: n3 .*its address now leads to successor"), `serf force-leave -prune \w+`))
 			w.cured(m[0])
 		},
 		"same-name": func(w *world) {

@@ -31,7 +31,8 @@ func TestLockOutRefusesMistakesAndThenSucceeds(t *testing.T) {
 	s.wantOnly(s.key, 4)
 
 	s.keys(n3, "-expect="+key, 0)
-	s.keys(n2, "-switch -without=n4", 0, "Locked out and removed: n4\n", "by 3 members", "serf values -history\n")
+	s.keys(n2, "-switch -without=n4", 0, "Locked out and removed: n4\n", "by 3 members",
+		"keys.md#if-a-host-missed-the-lock-out\n", "serf values -history\n")
 	testutil.WantEqual(t, "the keys of n4", s.keyring(n4), []string{s.key})
 	n4.Kill()
 	s.restart(n3) // with its old key file

@@ -53,7 +53,7 @@ func TestEveryOutcome(t *testing.T) {
 		`unsupported  unsupported  no reply: HashiCorp Serf or an embedded member`,
 		`unreachable  unreachable  member is failed`,
 		`1 failed, 1 unhealthy, 1 unknown, 1 denied, 1 no-handler, 1 busy, 1 unsupported, 1 unreachable, 1 ok in \d+\.\d s`,
-		`hint: add -status=alive, or remove \S+ with serf force-leave -rpc-addr=\S+ \S+`,
+		`hint: add -status=alive, or remove \S+ with serf force-leave -rpc-addr=\S+ -prune \S+`,
 		`hint: check what runs on unsupported: neither HashiCorp Serf nor a program that embeds a member will reply`,
 		`hint: to retry the rest, select them with -node=busy -node=denied -node=failed .* -node=unsupported`)
 	s.wantStarts("failed ok unhealthy unknown")

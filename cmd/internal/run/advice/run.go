@@ -80,7 +80,7 @@ func (r Run) failedMembers() []Line {
 		expect = "; either way, lower -expect"
 	}
 	return append(r.absences(failed), forEach(failed, func(name string) Line {
-		remove := r.command(RemoveMember, "force-leave").argument(name)
+		remove := r.pruneCommand(RemoveMember, name)
 		if r.HasNodes {
 			return linef("if %s is gone for good, run %s", name, remove)
 		}

@@ -107,7 +107,7 @@ func (c *Command) checkServers() bool {
 	// a rollback during an outage could start.
 	if c.summary.Problem == "" && len(available) <= c.options.MinUp {
 		c.summary.TooFew = true
-		c.halt(fmt.Sprintf("too few servers are reachable and not in maintenance (%d; -min-up=%d needs %d)",
+		c.halt(fmt.Sprintf("too few servers are available: found %d, but -min-up=%d needs %d (reachable and not in maintenance)",
 			len(available), c.options.MinUp, c.options.MinUp+1))
 	}
 	if c.summary.Problem != "" {

@@ -115,7 +115,7 @@ var (
 const interrupted = "the command was interrupted"
 
 func TestCommandStartsNothingInDoubt(t *testing.T) {
-	tooFew := refused("too few servers are reachable and not in maintenance (1; -min-up=1 needs 2)", 2)
+	tooFew := refused("too few servers are available: found 1, but -min-up=1 needs 2 (reachable and not in maintenance)", 2)
 	tooFew.TooFew = true
 	playCases(t, map[string]commandCase{
 		"HashiCorp Serf": {

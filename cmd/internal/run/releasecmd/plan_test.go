@@ -33,7 +33,7 @@ func TestMinUpThatTheSiteCannotKeepStartsNothing(t *testing.T) {
 	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
 		testutil.WantEqual(s.T, "the summary", s.Release("v1").RunWith(2), releasecmd.Summary{
 			ExitStatus: 1, TooFew: true, Servers: 2,
-			Problem: "too few servers are reachable and not in maintenance (2; -min-up=2 needs 3)",
+			Problem: "too few servers are available: found 2, but -min-up=2 needs 3 (reachable and not in maintenance)",
 		})
 		s.WantStarts()
 	})
