@@ -182,26 +182,57 @@ func (t *Table) takeList(now int64, own watch, peer handover) {
 		if t.memory.byName[x.member.Name] != x {
 			continue // the peer has it, too
 		}
-		wasListed := !x.isPrivate || x.hasExpiredWhileDown
-		wasKept := wasListed && peer.watch.continues(own.origin)
-		if wasKept || (peer.watch.covers(x.seen) && !t.hasExpired(now, x)) {
-			// The peer's watch has known the member, so it was pruned or has expired.
+		switch t.meaningOfOmission(now, x, own, peer.watch) {
+		case omittedAsRemoved:
 			t.forget(x.member.Name)
 			t.removals.add(x.member.Name)
-			continue
-		}
-		if peer.watch.origin.watch == peerWithoutWatch && own.hasBegun() && !x.isPrivate {
-			// During an upgrade, the first new agent may never have known a member that older ones list.
-			continue
-		}
-		// The peer may only have forgotten the member, which may still be booting.
-		t.setPrivate(x, true)
-		x.hasExpiredWhileDown = false
-		if taken[x.member.Addr] {
-			t.Displace(x.member.Name)
+		case omittedAsUnknown:
+			// It stays as it is.
+		case omittedInDoubt:
+			t.setPrivate(x, true)
+			x.hasExpiredWhileDown = false // the peer's list has decided that
+			if taken[x.member.Addr] {
+				t.Displace(x.member.Name)
+			}
 		}
 	}
 	t.keepWatch(now, peer.watch)
+}
+
+// An omission is what it means that the list of a better watch lacks a remembered member.
+type omission uint8
+
+const (
+	// omittedAsRemoved means that the watch has known the member, which was thus pruned or has
+	// expired. Suppose that a CI host was off while cron pruned a fleet: it must forget that fleet.
+	omittedAsRemoved omission = iota
+	// omittedAsUnknown means that the watch says nothing about the member. During an upgrade, the
+	// first new agent may never have known a member that the older agents list.
+	omittedAsUnknown
+	// omittedInDoubt means that the peer may only have forgotten the member. After a power cut, the
+	// first host may have a new disk, and the member may still be booting.
+	omittedInDoubt
+)
+
+// meaningOfOmission judges a member x that the list of the watch peer lacks. own is the local watch
+// that peer replaces. The first case that applies decides.
+func (t *Table) meaningOfOmission(now int64, x *remembered, own, peer watch) omission {
+	// The local snapshot is from the peer's own watch, which had the member in its list then.
+	wasListed := !x.isPrivate || x.hasExpiredWhileDown
+	if wasListed && peer.continues(own.origin) {
+		return omittedAsRemoved
+	}
+	// The peer's watch was running when the member was last seen. An expired member proves nothing,
+	// because only the local clock may say so.
+	if peer.covers(x.seen) && !t.hasExpired(now, x) {
+		return omittedAsRemoved
+	}
+	beganInUpgrade := peer.origin.watch == peerWithoutWatch
+	isListedNow := own.hasBegun() && !x.isPrivate
+	if beganInUpgrade && isListedNow {
+		return omittedAsUnknown
+	}
+	return omittedInDoubt
 }
 
 // presentAddrs returns the addresses of the members that have not departed.
@@ -242,17 +273,8 @@ func (t *Table) adopt(now int64, x *remembered, doubtsAges bool) {
 		x.ltime = i.ltime
 	}
 	if old := t.memory.byName[name]; old != nil {
-		x.isOwn = old.isOwn
-		x.isRecordedPrivate = old.isRecordedPrivate
-		if !x.hasTags {
-			x.member.Tags = old.member.Tags
-			x.hasTags = old.hasTags
-		}
-		hasOwnTime := old.isRecorded && !old.isPresumed && !old.isPrivate
-		isOlderAtPeer := doubtsAges && old.isOwn && x.since < old.since
-		if hasOwnTime && (isOlderAtPeer || t.hasExpired(now, x)) {
-			// The peer may have booted with a clock that is ahead. The member stays until it has
-			// expired by the local snapshot, too.
+		x.inherit(old)
+		if t.prefersOwnTime(now, x, old, doubtsAges) {
 			x.since = old.since
 			x.seen = old.seen
 		}
@@ -264,4 +286,26 @@ func (t *Table) adopt(now int64, x *remembered, doubtsAges bool) {
 	if !x.isPresumed { // while hosts boot, most of the others return
 		t.recordMemory(x)
 	}
+}
+
+// inherit copies to x, an entry of a peer's list, what only the local memory old knows.
+func (x *remembered) inherit(old *remembered) {
+	x.isOwn = old.isOwn
+	x.isRecordedPrivate = old.isRecordedPrivate
+	if !x.hasTags {
+		x.member.Tags = old.member.Tags
+		x.hasTags = old.hasTags
+	}
+}
+
+// prefersOwnTime reports whether the time of departure in the local memory old replaces that of x, an
+// entry of a peer's list. The peer may have booted with a clock that is ahead. The member then stays
+// until it has expired by the local snapshot, too.
+func (t *Table) prefersOwnTime(now int64, x, old *remembered, doubtsAges bool) bool {
+	hasOwnTime := old.isRecorded && !old.isPresumed && !old.isPrivate
+	if !hasOwnTime {
+		return false
+	}
+	isOlderAtPeer := doubtsAges && old.isOwn && x.since < old.since
+	return isOlderAtPeer || t.hasExpired(now, x)
 }
