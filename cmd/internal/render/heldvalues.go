@@ -15,87 +15,12 @@ import (
 // This file keeps the last values that worked. A value can fail in the template, or in the program
 // that loads the file. Its default may be a former primary, and waiting for a correction would keep
 // dead servers in the file. So the template gets the values that have worked, and the later changes
-// that have not failed. valueset.go handles failures of the template.
+// that have not failed. pendingchange.go has the phases of a single change, and valueset.go handles
+// failures of the template.
 
 // fallbacksMax is how many earlier changes of a name are kept in case the latest one fails. More
 // than one are pending only if a value is set repeatedly during one reload.
 const fallbacksMax = 3
-
-// pendingChange is a change of values that the program has not loaded. Its names get through
-// together or not at all, because a host must not get the port of another change.
-type pendingChange struct {
-	// Texts has "" for a deletion. It is never modified, because executions read it concurrently.
-	Texts map[string]string
-	// Failures counts the reloads that have failed because of this change.
-	Failures int `json:",omitempty"`
-
-	// retryAt is zero unless the change is held after a failure.
-	retryAt time.Time
-
-	// If the previous file fails too, nothing is known about the change. That file may have it
-	// already after a restart, or its reload may have failed by chance. So the change is left out
-	// of one attempt from time to time. These fields are used only while Failures is 0.
-	trials    int       // that have begun
-	trialAt   time.Time // of the next one; zero before the first failure
-	isOnTrial bool      // it is left out until an attempt without it has a result
-}
-
-// isHeld reports whether c is kept from the template.
-func (c *pendingChange) isHeld() bool { return c.isOnTrial || !c.retryAt.IsZero() }
-
-// blame holds c after a reload has failed because of it. The first retry is quick, because the
-// failure may have been that of another change in the same text, or of a script.
-func (c *pendingChange) blame(now time.Time, t timing) {
-	c.retryAt = now.Add(t.backoffMin)
-	if c.Failures > 0 {
-		c.retryAt = now.Add(heldDelay(t, c.Failures-1))
-	}
-	c.Failures++
-	c.isOnTrial = false
-}
-
-// suspect takes a failure with c whose cause is not known, and reports whether a trial begins.
-func (c *pendingChange) suspect(now time.Time, t timing) bool {
-	if c.trialAt.IsZero() {
-		c.trialAt = now.Add(heldDelay(t, 0))
-	}
-	if now.Before(c.trialAt) {
-		return false
-	}
-	c.trials++
-	c.trialAt = now.Add(heldDelay(t, c.trials))
-	c.isOnTrial = true
-	return true
-}
-
-// heldDelay returns timing.heldMin, doubled the given number of times.
-func heldDelay(t timing, doublings int) time.Duration {
-	delay := t.heldMin
-	for i := 0; i < doublings && delay < t.rejectedMax; i++ {
-		delay *= 2
-	}
-	return min(delay, t.rejectedMax)
-}
-
-// overlaps reports whether c changes one of the names in texts.
-func (c *pendingChange) overlaps(texts map[string]string) bool {
-	for name := range texts {
-		if _, isChanged := c.Texts[name]; isChanged {
-			return true
-		}
-	}
-	return false
-}
-
-// isHopeless reports whether c has failed, or would fail for one of the names in texts.
-func (c *pendingChange) isHopeless(texts map[string]string) bool {
-	for name := range texts {
-		if isUnprintable(c.Texts[name]) {
-			return true
-		}
-	}
-	return c.Failures > 0
-}
 
 // valueHistory has the values as a sequence of changes. It is a part of the stored state: after a
 // reboot, a value that was rejected would otherwise keep the program from starting.
@@ -116,7 +41,8 @@ func (h *valueHistory) latest() map[string]string { return valueSet{h.Worked, h.
 
 // offered returns the input of the template.
 func (h *valueHistory) offered() valueSet {
-	return valueSet{h.Worked, slices.DeleteFunc(slices.Clone(h.Pending), (*pendingChange).isHeld)}
+	changes := slices.DeleteFunc(slices.Clone(h.Pending), (*pendingChange).isLeftOut)
+	return valueSet{h.Worked, changes}
 }
 
 // observe takes the agent's values, and reports whether any text is new.
@@ -283,74 +209,100 @@ func (h *valueHistory) confirm(loaded []*pendingChange) (isNew bool) {
 
 // judge takes the result of a reload, and reports whether it has changed h. r.offered is not nil.
 func (h *valueHistory) judge(now time.Time, t timing, r reloadResult) (isNew bool) {
+	isNew = h.judgeTrials(now, t, r)
 	tried := r.offered.values
-	for _, c := range h.Pending {
-		switch {
-		case !c.isOnTrial || slices.Contains(tried.changes, c):
-			continue
-		case r.err == nil:
-			c.blame(now, t)
-		default:
-			// The cause is elsewhere. Once it is fixed, the program must find the new value.
-			c.isOnTrial = false
-		}
-		isNew = true
-	}
 	if r.err == nil {
 		return h.confirm(tried.changes) || isNew
 	}
 	for _, c := range tried.suspects(r.offered.asked) {
-		switch {
-		case c.isHeld() || !slices.Contains(h.Pending, c):
-			// The attempt began before the change was held or replaced.
-		case r.isTextAtFault || c.Failures > 0:
-			// A stopped program proves nothing, but could not start with a text that it has
-			// rejected.
-			c.blame(now, t)
-			isNew = true
-		case !r.wasStopped:
-			isNew = c.suspect(now, t) || isNew
+		if !slices.Contains(h.Pending, c) {
+			continue // the attempt began before the change was replaced
 		}
+		isNew = judgeSuspect(now, t, r, c) || isNew
 	}
 	return isNew
+}
+
+// judgeTrials ends the trials of the changes that a reload has left out, and reports whether there
+// were any.
+func (h *valueHistory) judgeTrials(now time.Time, t timing, r reloadResult) (hasEnded bool) {
+	for _, c := range h.Pending {
+		if c.phase() != phaseOnTrial {
+			continue
+		}
+		if slices.Contains(r.offered.values.changes, c) {
+			continue // the attempt began before the trial
+		}
+		if r.err == nil {
+			// The reload has failed with the change, and works without it.
+			c.blame(now, t)
+		} else {
+			// The cause is elsewhere. Once it is fixed, the program must find the new value.
+			c.endTrial()
+		}
+		hasEnded = true
+	}
+	return hasEnded
+}
+
+// judgeSuspect takes a failed reload whose text had c, and reports whether c has changed its phase.
+func judgeSuspect(now time.Time, t timing, r reloadResult, c *pendingChange) bool {
+	switch c.phase() {
+	case phaseOffered:
+		if r.isTextAtFault {
+			c.blame(now, t)
+			return true
+		}
+		if r.wasStopped {
+			return false // a stopped program fails with any text, so this proves nothing
+		}
+		return c.suspect(now, t)
+	case phaseRetry:
+		// This includes a stopped program, which could not start with a text that it has rejected.
+		c.blame(now, t)
+		return true
+	case phaseOnTrial, phaseHeld:
+		// The attempt began before the change was left out.
+	}
+	return false
 }
 
 // holdStored holds the changes that have failed before a restart. It gives the program time to
 // start, because the file has the rejected text during a retry.
 func (h *valueHistory) holdStored(now time.Time, t timing) {
 	for _, c := range h.Pending {
-		if c.Failures > 0 {
-			c.retryAt = now.Add(t.boot)
+		if c.hasFailed() {
+			c.holdUntil(now.Add(t.boot))
 		}
 	}
 }
 
 // retryOne releases the held change that has been due longest, and reports whether there is one.
 func (h *valueHistory) retryOne(now time.Time) bool {
-	isWaiting := func(c *pendingChange) bool { return c.retryAt.IsZero() || now.Before(c.retryAt) }
+	isWaiting := func(c *pendingChange) bool { return !c.isRetryDue(now) }
 	due := slices.DeleteFunc(slices.Clone(h.Pending), isWaiting)
 	if len(due) == 0 {
 		return false
 	}
 	byRetry := func(a, b *pendingChange) int { return a.retryAt.Compare(b.retryAt) }
 	first := slices.MinFunc(due, byRetry)
-	first.retryAt = time.Time{}
+	first.retry()
 	return true
 }
 
 // retryAll releases all held changes. An edited template may work only with them.
 func (h *valueHistory) retryAll() {
 	for _, c := range h.Pending {
-		c.retryAt = time.Time{}
+		c.retry()
+		c.endTrial()
 	}
-	h.endTrials()
 }
 
 // endTrials releases the changes that are on trial, and reports whether there were any.
 func (h *valueHistory) endTrials() (hadTrial bool) {
 	for _, c := range h.Pending {
-		hadTrial = hadTrial || c.isOnTrial
-		c.isOnTrial = false
+		hadTrial = hadTrial || c.phase() == phaseOnTrial
+		c.endTrial()
 	}
 	return hadTrial
 }
@@ -359,7 +311,7 @@ func (h *valueHistory) endTrials() (hadTrial bool) {
 func (h *valueHistory) problem() error {
 	var failed []string
 	for _, c := range h.Pending {
-		if c.Failures > 0 {
+		if c.hasFailed() {
 			failed = append(failed, describeTexts(c.Texts))
 		}
 	}

@@ -54,7 +54,21 @@ func (h *valuesHost) reload() bool {
 	} else {
 		h.loaded = string(p.text)
 	}
-	return h.judge(h.now, defaultTiming, r)
+	isNew := h.judge(h.now, defaultTiming, r)
+	h.checkPhases()
+	return isNew
+}
+
+// checkPhases checks the invariants of the fields from which a phase is derived.
+func (h *valuesHost) checkPhases() {
+	for _, c := range h.Pending {
+		if c.isOnTrial && c.hasFailed() {
+			h.t.Errorf("%v is on trial after a failure", c.Texts)
+		}
+		if !c.retryAt.IsZero() && !c.hasFailed() {
+			h.t.Errorf("%v is held without a failure", c.Texts)
+		}
+	}
 }
 
 // settle reloads for a few seconds, which includes the first retry of each change.
