@@ -27,34 +27,70 @@ func (r Release) releaseGoesOn() Line {
 	return linef("With -node, the release of %s continues unless an install fails. To stop it: %s", running.Version, r.stop(StopRelease))
 }
 
-// stays describes the versions without a commit.
-func (r Release) stays() (all []Line) {
+// versionFate is what happens after a stop to a version without a commit.
+type versionFate int
+
+const (
+	// fateInProgress is for a release that the stop has not ended. Only this fate leaves nothing over.
+	fateInProgress versionFate = iota
+	// fateOutlook is for a version that Overview.Outlook describes.
+	fateOutlook
+	// fateOutlookShown is like fateOutlook, but the outlook has already followed the note that no
+	// release is in progress.
+	fateOutlookShown
+	// fateMayStay is for a stopped version whose servers wait for its command to undo it.
+	fateMayStay
+	// fateStays is for a version that only another release replaces.
+	fateStays
+)
+
+// fateOf classifies a version that servers keep, or that has an outlook.
+func (r Release) fateOf(version string) versionFate {
 	s, o := r.Summary, r.Overview
-	// The servers of a killed command return by themselves, but only after a minute.
-	isLeftOver := s.Stopped != "" && !s.HasReacted && len(r.servers(func(server wire.ReleaseStatus) bool { return server.Version == s.Stopped })) > 0
-	versions := slices.Concat(slices.Sorted(maps.Keys(s.Keeping)), slices.Sorted(maps.Keys(o.Outlook)))
-	for _, version := range slices.Compact(slices.Sorted(slices.Values(versions))) {
-		isInProgress := o.Running != nil && o.Running.Version == version && version != s.Stopped
-		switch servers := listNames(s.Keeping[version]); {
-		case o.Outlook[version] != "" && s.Stopped == "" && len(r.Canaries) == 0:
-			// The outlook has followed the note that no release is in progress.
-		case o.Outlook[version] != "":
-			all = append(all, linef("%s", o.Outlook[version]))
-		case isInProgress:
-			continue
-		case version == s.Stopped && !s.IsLeased:
-			all = append(all, linef("%s may stay on %s: only the command that released it can undo it, and not where the service was already down.", version, servers))
-		default:
-			all = append(all, linef("%s is not committed: it stays on %s until the next release.", version, servers))
+	if o.Outlook[version] != "" {
+		foundNoRelease := s.Stopped == "" && len(r.Canaries) == 0
+		if foundNoRelease {
+			return fateOutlookShown
 		}
+		return fateOutlook
+	}
+	if version == s.Stopped {
+		if s.IsLeased {
+			return fateStays
+		}
+		return fateMayStay
+	}
+	if o.Running != nil && o.Running.Version == version {
+		return fateInProgress
+	}
+	return fateStays
+}
+
+// describeFate returns the line about a version, or an empty line if its fate needs none.
+func (r Release) describeFate(version string, fate versionFate) Line {
+	servers := listNames(r.Summary.Keeping[version])
+	switch fate {
+	case fateOutlook:
+		return linef("%s", r.Overview.Outlook[version])
+	case fateMayStay:
+		return linef("%s may stay on %s: only the command that released it can undo it, and not where the service was already down.", version, servers)
+	case fateStays:
+		return linef("%s is not committed: it stays on %s until the next release.", version, servers)
+	}
+	return Line{}
+}
+
+// stays describes the versions without a commit, and the ways back if any of them is left over.
+func (r Release) stays() (all []Line) {
+	isLeftOver := r.awaitsRevert()
+	for _, version := range r.uncommitted() {
+		fate := r.fateOf(version)
+		isLeftOver = isLeftOver || fate != fateInProgress
+		all = append(all, lines(r.describeFate(version, fate))...)
+	}
+	if names := r.halfInstalled(); len(names) > 0 {
 		isLeftOver = true
-	}
-	isHalfInstalled := func(server wire.ReleaseStatus) bool {
-		isIdle := server.State != stateInstalling && server.State != stateMaintenance
-		return server.Version == release.Unfinished && isIdle && !slices.Contains(s.CatchingUp, server.Member)
-	}
-	if names := r.servers(isHalfInstalled); len(names) > 0 {
-		all, isLeftOver = append(all, linef("An unfinished install stays on %s for now.", listNames(names))), true
+		all = append(all, linef("An unfinished install stays on %s for now.", listNames(names)))
 	}
 	if !isLeftOver {
 		return nil
@@ -62,22 +98,80 @@ func (r Release) stays() (all []Line) {
 	return append(all, r.waysBackFromStop()...)
 }
 
+// awaitsRevert reports whether servers have the stopped version of a command that has not reacted.
+// The servers of a killed command revert automatically, but only after a minute.
+func (r Release) awaitsRevert() bool {
+	s := r.Summary
+	if s.Stopped == "" || s.HasReacted {
+		return false
+	}
+	hasStopped := func(server wire.ReleaseStatus) bool { return server.Version == s.Stopped }
+	return len(r.servers(hasStopped)) > 0
+}
+
+// uncommitted returns the sorted versions that servers keep, or that have an outlook.
+func (r Release) uncommitted() []string {
+	versions := slices.Collect(maps.Keys(r.Summary.Keeping))
+	versions = slices.AppendSeq(versions, maps.Keys(r.Overview.Outlook))
+	slices.Sort(versions)
+	return slices.Compact(versions)
+}
+
+// halfInstalled returns the servers with an unfinished install that nothing is about to replace.
+func (r Release) halfInstalled() []string {
+	return r.servers(func(server wire.ReleaseStatus) bool {
+		isIdle := server.State != stateInstalling && server.State != stateMaintenance
+		isCatchingUp := slices.Contains(r.Summary.CatchingUp, server.Member)
+		return server.Version == release.Unfinished && isIdle && !isCatchingUp
+	})
+}
+
+// wantedHealth is what a stop knows about the wanted version.
+type wantedHealth int
+
+const (
+	wantedMissing wantedHealth = iota // no version is committed
+	wantedDied                        // returning to it would not help
+	wantedInDoubt                     // it may have gone down before the release
+	wantedOffered                     // the stop offers only the return to it
+)
+
+func (r Release) healthOfWanted() wantedHealth {
+	if r.wanted() == "" {
+		return wantedMissing
+	}
+	isInstalling := func(s wire.ReleaseStatus) bool { return s.State == stateInstalling }
+	isSettled := len(r.servers(isInstalling)) == 0
+	if isSettled && r.hasWantedDied() {
+		return wantedDied
+	}
+	if r.isWantedInDoubt() && len(r.failedOn(r.wanted())) == 0 {
+		return wantedInDoubt
+	}
+	return wantedOffered
+}
+
+// waysBackFromStop offers the releases that replace what is left over.
 func (r Release) waysBackFromStop() []Line {
 	// A stop comes while servers are drained or revert, which says nothing about a version.
-	r.WasUp, r.Had = nil, nil
-	isUnsettled := len(r.servers(func(s wire.ReleaseStatus) bool { return s.State == stateInstalling })) > 0
-	wanted, hasDied := r.wanted(), r.hasWantedDied() && !isUnsettled
-	if wanted == "" {
+	r.WasUp = nil
+	r.Had = nil
+	wanted := r.wanted()
+	switch r.healthOfWanted() {
+	case wantedMissing:
 		return lines(linef("No version is committed, so release the version that the servers should run."))
-	}
-	if hasDied {
+	case wantedDied:
 		return lines(r.wayPastWanted("The wanted version " + wanted + " has been down."))
+	case wantedInDoubt:
+		return lines(r.wayToWanted(), r.wayPastWanted(wanted+" may have gone down before the release."))
 	}
-	back := r.offer(r.describeReturn("To return to the wanted version")+usualFlags, ReturnAfterStop, wanted, r.lackingWanted()...)
-	if !r.isWantedInDoubt() || len(r.failedOn(wanted)) > 0 {
-		return lines(back)
-	}
-	return lines(back, r.wayPastWanted(wanted+" may have gone down before the release."))
+	return lines(r.wayToWanted())
+}
+
+// wayToWanted offers a release of the wanted version.
+func (r Release) wayToWanted() Line {
+	purpose := r.describeReturn("To return to the wanted version") + usualFlags
+	return r.offer(purpose, ReturnAfterStop, r.wanted(), r.lackingWanted()...)
 }
 
 // wayPastWanted follows the reason for leaving the wanted version with the way to an earlier one.
