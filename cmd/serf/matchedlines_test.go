@@ -16,11 +16,14 @@ var matchedLines = map[string][]string{
 	},
 	`'Received event|Not logging'`: {`"Received event: %s"`, `"Not logging every %s`},
 	`" = (down: |no result)"`:      {`"down: "`, `"no result yet"`},
+	`'Value db.host'`:              {`"Value %s is now %q`},
 	`member-failed`:                {`"member-failed"`},
 }
 
-// filterOfOutput finds the pattern of a grep that reads the output or the log of serf.
-var filterOfOutput = regexp.MustCompile(`(?:journalctl -u serf|\bserf [a-z]+)[^|\n]*\| grep (?:-\w+ )*("[^"]*"|'[^']*'|[\w-]+)`)
+// filterOfOutput finds the pattern with which a command filters the output or the log of serf.
+var filterOfOutput = regexp.MustCompile(`(?:journalctl -u serf -g |` +
+	`(?:journalctl -u serf|\bserf [a-z]+)[^|\n]*\| grep (?:-\w+ )*)` +
+	`("[^"]*"|'[^']*'|[\w-]+)`)
 
 func TestLinesThatPeopleMatchKeepTheirWords(t *testing.T) {
 	source := readSources(t, false, "agent", "cmd", "eventbus")
