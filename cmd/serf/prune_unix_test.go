@@ -3,6 +3,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -103,6 +105,35 @@ func TestPruneFailsWithTheCause(t *testing.T) {
 		if status != exitFailure || !strings.Contains(out, tt.want) {
 			t.Errorf("exit status %d, printed %q, want %q", status, out, tt.want)
 		}
+	}
+}
+
+// incompleteListing is an agent whose key listing lacks the response of one member.
+type incompleteListing struct{ rpc.Backend }
+
+func (incompleteListing) ListKeys(context.Context) (*agent.KeyResult, error) {
+	result := &agent.KeyResult{NumNodes: 2, NumResp: 1}
+	return result, errors.New("1/2 nodes reported success")
+}
+
+func TestPruneWarnsOfAFailedListingOnlyOnATerminal(t *testing.T) {
+	t.Parallel()
+	members := []*eventbus.Member{
+		{Name: "db", Status: eventbus.StatusFailed}, {Name: "n1", Status: eventbus.StatusAlive},
+	}
+	view := agent.RatedView{View: &membership.View{Local: members[1], Members: members}}
+	addr := serveBackend(t, ratedBackend{incompleteListing{fakeBackend{}}, view}, rpc.ServerConfig{})
+	lister := writeLister(t, "echo n1")
+	for terminal, want := range map[bool]string{
+		false: "",
+		true: "warning: cannot ask all agents for their failed and left members " +
+			"(1/2 nodes reported success), so such a member may still block a key rotation; " +
+			"run serf prune again once serf keys -list succeeds\n",
+	} {
+		out, errs, status := runOn(addr, terminal, "prune", lister)
+		testutil.Want(t, "exit status", status, 0)
+		testutil.Want(t, "pruned", out, "db\n")
+		testutil.Want(t, "standard error", errs, want)
 	}
 }
 

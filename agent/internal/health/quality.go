@@ -61,11 +61,27 @@ type Rater struct {
 	hasFew      bool      // see fewMembers
 	isSuspected bool      // by a peer, since lastReply
 	returned    time.Time // first contact after the last silence
-	pushPullBy  time.Time // when the wait of AwaitPushPull ends; zero without that wait
+	pushPull    pushPullWait
 
 	mu       sync.Mutex
 	seeds    []string // those that may lead to other members
 	expected bool     // any peer, also without seeds
+}
+
+// pushPullWait is the wait of AwaitPushPull. The zero value waits for nothing.
+type pushPullWait struct {
+	// isActive is set from AwaitPushPull until Rate ends the wait. Only Rate ends it, because the
+	// view must then be rated again, even if it has not changed.
+	isActive bool
+	// deadline is when an active wait ends without a push/pull.
+	deadline time.Time
+	// hasMerged reports that there was a push/pull since the wait began.
+	hasMerged bool
+}
+
+// isDue reports whether Rate must end the wait now.
+func (w pushPullWait) isDue(now time.Time) bool {
+	return w.isActive && (w.hasMerged || !now.Before(w.deadline))
 }
 
 // NewRater returns a rater that waits for the members of the snapshot in cfg, for seeds, and with
@@ -148,14 +164,12 @@ func (r *Rater) note(now time.Time, isReply bool) {
 //
 // The cluster still gossips to an agent that restarts quickly. If one of ten members changes a tag,
 // the agent lists only that member, and a run for all members would succeed without the others.
-func (r *Rater) AwaitPushPull(now time.Time) { r.pushPullBy = now.Add(pushPullTimeout) }
+func (r *Rater) AwaitPushPull(now time.Time) {
+	r.pushPull = pushPullWait{isActive: true, deadline: now.Add(pushPullTimeout)}
+}
 
 // NotePushPull is called when the member list of a peer has been merged.
-func (r *Rater) NotePushPull(now time.Time) {
-	if now.Before(r.pushPullBy) {
-		r.pushPullBy = now
-	}
-}
+func (r *Rater) NotePushPull() { r.pushPull.hasMerged = true }
 
 // Rate publishes view with its quality. The event loop calls it after each iteration.
 func (r *Rater) Rate(now time.Time, view *membership.View) {
@@ -164,22 +178,30 @@ func (r *Rater) Rate(now time.Time, view *membership.View) {
 	old := *r.latest.Load()
 	v := Rating{view, old.Quality, old.Missing}
 	hasChanged := view != old.View
-	if !r.pushPullBy.IsZero() && !now.Before(r.pushPullBy) {
-		r.pushPullBy, hasChanged = time.Time{}, true
+	if r.pushPull.isDue(now) {
+		r.pushPull = pushPullWait{}
+		hasChanged = true
 	}
 	if hasChanged {
 		v.Quality, v.Missing = r.afterChange(now, old, view)
 		r.hasFew = hasFewer(view, r.fewMembers)
 	}
-	settled := r.lastContact.Sub(r.returned) >= settleProbes*r.probeInterval
-	if v.Quality == Isolated && settled && !r.isSilent(now) && views.HasPeer(view) {
+	if v.Quality == Isolated && r.hasRecovered(now, view) {
 		// The network has worked for long enough, so the members that are still failed are really
 		// down. Otherwise one crash during an outage would keep the view doubtful forever.
+		v.Quality = Joined
 		v.Missing = nil
-	} else if !hasChanged {
-		return
+		hasChanged = true
 	}
-	r.store(v)
+	if hasChanged {
+		r.store(v)
+	}
+}
+
+// hasRecovered reports whether the contact with peers has lasted for settleProbes, and still lasts.
+func (r *Rater) hasRecovered(now time.Time, view *membership.View) bool {
+	isSettled := r.lastContact.Sub(r.returned) >= settleProbes*r.probeInterval
+	return isSettled && !r.isSilent(now) && views.HasPeer(view)
 }
 
 // afterChange returns the rating of view, which follows old.
@@ -190,7 +212,7 @@ func (r *Rater) Rate(now time.Time, view *membership.View) {
 func (r *Rater) afterChange(now time.Time, old Rating, view *membership.View) (uint8, []string) {
 	alone := !views.HasPeer(view)
 	if old.Quality == Joining || old.Quality == Rejected {
-		if alone || !r.pushPullBy.IsZero() {
+		if alone || r.pushPull.isActive {
 			return old.Quality, old.Missing
 		}
 		return Joined, nil
@@ -200,7 +222,8 @@ func (r *Rater) afterChange(now time.Time, old Rating, view *membership.View) (u
 		m := membership.FindMember(view, name)
 		return m != nil && m.Status != eventbus.StatusFailed
 	})
-	if !alone && len(missing) == 1 && len(old.Missing) == 1 && !views.HasPeer(old.View) {
+	stillMissesOne := len(missing) == 1 && len(old.Missing) == 1
+	if stillMissesOne && !alone && !views.HasPeer(old.View) {
 		// The survivor of a cluster of two could not tell which side had failed. Now it has a new
 		// peer, so its own network works.
 		missing = nil
@@ -209,7 +232,10 @@ func (r *Rater) afterChange(now time.Time, old Rating, view *membership.View) (u
 		missing = append(missing, slices.DeleteFunc(newlyFailed(old.View, view), r.hasStopped)...)
 		slices.Sort(missing)
 	}
-	return Isolated, missing // store corrects it if no member is missing
+	if len(missing) == 0 {
+		return Joined, nil
+	}
+	return Isolated, missing
 }
 
 // hasStopped reports whether the host of a failed member has shown that no agent runs there.

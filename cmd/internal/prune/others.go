@@ -33,19 +33,19 @@ type cache struct {
 // stats.
 //
 // Each agent logs a listing, and cron prunes in each minute. The result is therefore kept at
-// cachePath, unless that is "", until the members change. An error only omits names, or causes
-// another listing in the next run.
+// cachePath, unless that is "", until the members change. If the listing fails, the function
+// returns its error together with the names that it has, and the next run lists the keys again.
 func DepartedElsewhere(
 	ctx context.Context, listKeys func(context.Context) (rpc.KeyResult, error),
 	stats map[string]string, cachePath string,
-) []string {
+) ([]string, error) {
 	if stats["encrypted"] != "true" {
-		return nil
+		return nil, nil
 	}
 	membership := [...]string{stats["member_time"], stats["members"], stats["failed"], stats["left"]}
 	c := readCache(cachePath)
 	if c.Membership == membership && time.Since(c.Time).Abs() < cacheAgeMax {
-		return c.Failed
+		return c.Failed, nil
 	}
 	keys, err := listKeys(ctx)
 	departed := slices.Concat(keys.Failed, keys.Left)
@@ -53,7 +53,7 @@ func DepartedElsewhere(
 	if err == nil && cachePath != "" {
 		cache{time.Now(), membership, departed}.write(cachePath)
 	}
-	return departed
+	return departed, err
 }
 
 // readCache returns the zero value if the file is missing or damaged.

@@ -40,11 +40,15 @@ func TestKeysAreListedAgainOnlyAfterAChange(t *testing.T) {
 			step.change()
 			listings = 0
 			for range 2 {
-				testutil.WantList(t, step.name, DepartedElsewhere(t.Context(), listKeys, stats, path), "web3", "w2")
+				names, err := DepartedElsewhere(t.Context(), listKeys, stats, path)
+				testutil.WantList(t, step.name, names, "web3", "w2")
+				testutil.Want(t, step.name+": error", err, listErr)
 			}
 			testutil.Want(t, step.name+": listings", listings, step.listings)
 		}
 		stats["encrypted"] = "false"
-		testutil.WantList(t, "without encryption", DepartedElsewhere(t.Context(), listKeys, stats, path))
+		names, err := DepartedElsewhere(t.Context(), listKeys, stats, path)
+		testutil.Require(t, err)
+		testutil.WantList(t, "without encryption", names)
 	})
 }

@@ -149,9 +149,14 @@ func (c *checker) repeat(ctx context.Context, s *series) {
 	}
 }
 
-// mayBeBlocked reports whether a silent port makes the check of t use the port for requests. Only a
-// timed check does so, because it can keep a server, but not add one. Its stand-in passes with status
-// 404, and must not list the host of another site that has taken over a failed server's address.
+// mayBeBlocked reports whether a silent port makes the check of t use the port for requests.
+//
+// Only a timed check does so, because the stand-in passes with status 404, which a host of another
+// site can send from a failed server's address. A timed check can only keep a listed server, or
+// readmit one that was just removed for being slow (mayBeNeededAgain in package serverlist).
+//
+// If such a host takes over the address of a timed server, it looks like a proxy before a busy
+// application. It then stays listed for attempt.BusyMax, or while no other server is up.
 func (c *checker) mayBeBlocked(t target) bool {
 	if !t.isTimed || t.isBlocked {
 		return false

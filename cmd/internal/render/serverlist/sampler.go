@@ -36,7 +36,8 @@ type Sampler struct {
 	wasRetest bool
 	// hasResult reports that there was a result since the first server has changed.
 	hasResult bool
-	// isCheckWrong is set while any of samples counts, and until another server passes.
+	// isCheckWrong is set while any of samples counts, and until another server passes. Only
+	// updateVerdict writes it, which must follow each change of samples or of sample.counts.
 	isCheckWrong bool
 }
 
@@ -49,11 +50,51 @@ type sample struct {
 	failures int
 
 	// The other fields outlast the server's absence from the list.
-	testedAt  time.Time // the start of the latest attempt; zero if it must be tested first
+
+	// testedAt is the start of the latest attempt, which may be in progress. It is zero without one.
+	testedAt time.Time
+	// isUrgent is set when the server becomes the first one, and until its next attempt starts.
+	isUrgent  bool
 	hasResult bool
 	result    attempt.Result // of the latest attempt; the zero value without one
-	// counts reports that result makes the check wrong. It is set only for a failure.
+	// counts reports that result makes the check wrong. It is set only for a failure. noteResult
+	// decides it for each result, and countOldFailure can set it later.
 	counts bool
+}
+
+// noteResult takes the result of an attempt. isFirst reports that no server had a result since the
+// first server has changed.
+func (e *sample) noteResult(r attempt.Result, isFirst bool) {
+	if r.HasPassed() {
+		e.failures = 0
+		e.counts = false
+	} else {
+		e.failures++
+		// A single failure after passes may be the start of a cut; see countOldFailure.
+		isRepeated := !e.result.HasPassed()
+		e.counts = isRepeated || isFirst
+	}
+	e.result = r
+	e.hasResult = true
+}
+
+// countOldFailure makes a single failure count once delay has passed, or the server is urgent.
+//
+// An attempt at the start of a cut fails seconds before the agent's probes do. If that counted
+// immediately, the servers behind the cut would not be checked early.
+func (e *sample) countOldFailure(now time.Time, delay time.Duration) {
+	isOld := now.Sub(e.testedAt) >= delay
+	if !e.result.HasPassed() && (isOld || e.isUrgent) {
+		e.counts = true
+	}
+}
+
+// waitingSince orders the servers of one rank in choose. An urgent server is like an untested one.
+func (e *sample) waitingSince() time.Time {
+	if e.isUrgent {
+		return time.Time{}
+	}
+	return e.testedAt
 }
 
 // SampleFailure is an announced server that keeps failing the check.
@@ -80,13 +121,9 @@ func (s *Sampler) Update(now time.Time, l *List, servers []Server, self string) 
 		e.isLocal = server.Name == self
 		s.samples = append(s.samples, e)
 		s.byName[e.name] = e
-		// An attempt at the start of a cut fails seconds before the agent's probes do. If that
-		// counted immediately, the servers behind the cut would not be checked early.
-		if !e.result.HasPassed() && now.Sub(e.testedAt) >= s.Interval/2 {
-			e.counts = true
-		}
-		s.isCheckWrong = s.isCheckWrong || e.counts
+		e.countOldFailure(now, s.Interval/2)
 	}
+	s.updateVerdict(false)
 	for name, e := range known { //order-free: each entry is handled by itself
 		if s.byName[name] == nil && l.Known[name] != nil {
 			// A firewall outlasts a deploy, so the check is wrong again when this server returns.
@@ -104,7 +141,7 @@ func (s *Sampler) Update(now time.Time, l *List, servers []Server, self string) 
 	if hasNewFirst && !s.isCheckWrong {
 		// The earlier results may all be from servers that have gone, so this one must not wait.
 		s.dueAt = time.Time{}
-		s.samples[0].testedAt = time.Time{}
+		s.samples[0].isUrgent = true
 		s.hasResult = false
 	}
 	s.check()
@@ -120,6 +157,7 @@ func (s *Sampler) Next(now time.Time) (_ Server, isDue bool) {
 	s.dueAt = now.Add(s.Interval)
 	s.wasRetest = e.isReported()
 	e.testedAt = now
+	e.isUrgent = false
 	return Server{Name: e.name, Addr: e.addr}, true
 }
 
@@ -140,7 +178,7 @@ func (s *Sampler) choose() *sample {
 		if rank(a) != rank(b) {
 			return rank(a) - rank(b)
 		}
-		return a.testedAt.Compare(b.testedAt)
+		return a.waitingSince().Compare(b.waitingSince())
 	})
 }
 
@@ -153,26 +191,27 @@ func (s *Sampler) Record(server Server, r attempt.Result) bool {
 	if e == nil || e.name != server.Name || e.addr != server.Addr {
 		return false
 	}
-	if r.HasPassed() {
-		e.failures = 0
-		e.counts = false
-	} else {
-		e.failures++
-		// A single failure after passes may be the start of a cut; see Update.
-		e.counts = !e.result.HasPassed() || !s.hasResult
-	}
-	e.result = r
-	e.hasResult = true
+	e.noteResult(r, !s.hasResult)
 	s.current = nil
 	s.hasResult = true
 	// No firewall blocks the local server, so its pass says nothing about the others.
 	speaksForOthers := !e.isLocal || len(s.samples) == 1
-	if r.HasPassed() && speaksForOthers {
-		s.isCheckWrong = slices.ContainsFunc(s.samples, func(e *sample) bool { return e.counts })
-	}
-	s.isCheckWrong = s.isCheckWrong || e.counts
+	s.updateVerdict(r.HasPassed() && speaksForOthers)
 	s.check()
 	return true
+}
+
+// updateVerdict sets isCheckWrong. hasWorked reports that the check has just passed on a server
+// that speaks for the others.
+func (s *Sampler) updateVerdict(hasWorked bool) {
+	if slices.ContainsFunc(s.samples, func(e *sample) bool { return e.counts }) {
+		s.isCheckWrong = true
+		return
+	}
+	// It is not enough that the failing servers have left, because the check may fail everywhere.
+	if hasWorked {
+		s.isCheckWrong = false
+	}
 }
 
 // IsCheckWrong reports whether any server has failed its latest attempt. After other results, a
