@@ -45,13 +45,14 @@ func TestHealthyClustersGetNoWarning(t *testing.T) {
 		},
 		"deploy-and-maintenance": func(w *world) {
 			done := filepath.Join(w.TempDir(), "done")
-			m := w.start(3, "-tag=port_http=80", "-check=http=exec:true", "-event-handler=query:deploy=until [ -e "+done+" ]; do sleep 0.2; done")
+			// The fourth server stays up, because a service without any server is a problem.
+			m := w.start(4, "-tag=port_http=80", "-check=http=exec:true", "-event-handler=query:deploy=until [ -e "+done+" ]; do sleep 0.2; done")
 			m[2].MustRun(w, "tags", "-set", "drain_http=disk")
-			deploy, err := process.Start(m[0].Command(w.Context(), "run", "-all", "-drain=1s", "-wait-healthy=1m", "-healthy-for=0", "deploy"))
+			deploy, err := process.Start(m[0].Command(w.Context(), "run", "-name=n[123]", "-drain=1s", "-wait-healthy=1m", "-healthy-for=0", "deploy"))
 			w.must(err)
 			defer deploy.Kill()
-			process.Eventually(w, "all members are drained", func() error {
-				if list := m[0].MustRun(w, "members"); strings.Count(list, "deploying_http") < len(m) {
+			process.Eventually(w, "three members are drained", func() error {
+				if list := m[0].MustRun(w, "members"); strings.Count(list, "deploying_http") < 3 {
 					return errors.New(list)
 				}
 				return nil

@@ -238,7 +238,7 @@ func TestManualLeadsToAnAlert(t *testing.T) {
 }
 
 // The dead member is named, and the one that was shut down raises an alert, although the agent that
-// Prometheus asks has forgotten both.
+// Prometheus asks has restarted since.
 func TestDepartedMembersOutliveTheirTargets(t *testing.T) {
 	t.Parallel()
 	network := process.LoopbackSubnet(t)
@@ -267,7 +267,8 @@ func TestDepartedMembersOutliveTheirTargets(t *testing.T) {
 	testutil.Require(t, syscall.Kill(pids[0], syscall.SIGKILL))
 	await("web1 is down", "serf_node_info", "node", "web2")
 	web1 := startAgent(t, "web1", network+".1", args...)
-	await("two targets remain", "up", "instance", network+".1:7380", network+".2:7380")
+	await("web1 is scraped again", "serf_node_info", "node", "web1", "web2")
+	await("the failed member stays a target", "up", "instance", network+".1:7380", network+".2:7380", network+".3:7380")
 	await("the dashboard names both", down, "node", "web3", "web4")
 	await("web4 raises an alert", alerts, "member", "web4")
 
