@@ -337,6 +337,7 @@ func TestAgentsOfManualStartWithoutWarnings(t *testing.T) {
 	}
 	lines := regexp.MustCompile(`(?m)^(\(umask |serf keygen |openssl |(\w+=\S+ )*serf agent ).*`).FindAllString(manual, -1)
 	relocate := strings.NewReplacer("/etc/serf", dir, "/var/lib/serf", dir)
+	testutil.WriteFile(t, dir+"/seeds", "10.0.0.5\n") // Install creates it with sudo, which is not run here
 	for i, m := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(manual, -1) {
 		if !strings.Contains(m[1], `"event"`) { // the input of a handler
 			testutil.WriteFile(t, fmt.Sprintf("%s/%d.json", dir, i), relocate.Replace(m[1]))
