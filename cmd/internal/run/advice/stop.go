@@ -111,8 +111,9 @@ func (r Release) awaitsRevert() bool {
 
 // uncommitted returns the sorted versions that servers keep, or that have an outlook.
 func (r Release) uncommitted() []string {
-	versions := slices.Collect(maps.Keys(r.Summary.Keeping))
-	versions = slices.AppendSeq(versions, maps.Keys(r.Overview.Outlook))
+	kept := slices.Sorted(maps.Keys(r.Summary.Keeping))
+	withOutlook := slices.Sorted(maps.Keys(r.Overview.Outlook))
+	versions := slices.Concat(kept, withOutlook)
 	slices.Sort(versions)
 	return slices.Compact(versions)
 }
