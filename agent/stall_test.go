@@ -24,3 +24,22 @@ func TestPastDeadlineIsNotAStall(t *testing.T) {
 		}
 	})
 }
+
+// After a stall, the packets that have waited can be processed before the timer, and can replace its
+// deadline with another one that has passed.
+func TestStallIsSeenAfterChangeOfDeadline(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		a, l, err := assemble(w.config(1).withDefaults(), w.endpoint(1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer a.cancel()
+		defer l.timer.Stop()
+		l.endIteration(time.Now()) // without the event loop, the test controls the timer
+		first := l.armed
+		w.pass(time.Minute)
+		l.setTimer(time.Now(), first.Add(time.Second))
+		l.onTimer(time.Now())
+		w.wantLine(a, "[WARN] agent: process stalled for ")
+	})
+}
