@@ -361,11 +361,6 @@ func TestCaddyAcceptsTheFileAfterATypoWithADrain(t *testing.T) {
 	s.b.isDrained.Store(true)
 	const loaded = "http://127.0.0.1:1 {\n respond \"c \"\n \n}\n"
 	s.awaitFile("loaded", loaded)
-	// The first retry of the value is quick. A stop during its reload would leave the typo in the file.
-	testutil.Eventually(t, "the value has failed twice", func() bool {
-		return strings.Count(s.log.String(), "uses its default for the value directive") >= 3
-	})
-	s.awaitFile("out", loaded)
 	stop()
 
 	s.b.isDrained.Store(false)

@@ -89,6 +89,9 @@ func (k *keeper) run(ctx context.Context, s *source) error {
 	stop()
 	k.save(time.Now())
 	group.Wait()
+	if err := k.output.file.withdrawRetry(); err != nil {
+		k.log.printf(levelErr, "cannot restore the previous file: %v", err)
+	}
 	k.checker.group.Wait()
 	k.executor.group.Wait()
 	k.trial.group.Wait()

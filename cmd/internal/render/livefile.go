@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"sync"
 
 	"serf/agent/shared/file"
@@ -45,12 +46,15 @@ type content struct {
 	servers, template string
 	values            valueSet
 	asked             map[string]string // see page.asked
+	// isRetry reports that the text has a value with which a reload has failed before.
+	isRetry bool
 }
 
 func contentOf(p *page) *content {
 	return &content{
 		text: p.text, servers: p.serversDigest(), template: p.template,
 		values: p.values, asked: p.asked,
+		isRetry: slices.ContainsFunc(p.values.suspects(p.asked), (*pendingChange).hasFailed),
 	}
 }
 
@@ -239,6 +243,19 @@ func (f *liveFile) withdraw(failed *content) (bool, error) {
 	}
 	err := f.hold(f.good)
 	return err == nil, err
+}
+
+// withdrawRetry restores the good text if the latest one retries a value, and was not loaded. It is
+// for the exit, after which the program may have to start with the file.
+func (f *liveFile) withdrawRetry() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	isRetry := f.latest != nil && f.latest.isRetry
+	hasGoodText := f.good != nil && len(f.good.text) > 0
+	if !isRetry || !hasGoodText {
+		return nil
+	}
+	return f.hold(f.good)
 }
 
 // isOutdatedBy reports whether the command must not get the good text in place of c. It may send

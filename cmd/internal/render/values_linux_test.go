@@ -73,6 +73,20 @@ func TestRejectedValueStaysOutOfTheFileAfterABoot(t *testing.T) {
 	testutil.Want(t, "reloads of the value", s.runsOf("b c typo"), before)
 }
 
+// A reboot can stop the command at any moment, and the program then starts with the file.
+func TestShutdownDuringTheRetryOfAValueRestoresTheFile(t *testing.T) {
+	const hangs = "if test -e hang && grep -q typo out; then cp out seen; sleep 1000; fi; "
+	s, values, stop := newPickySite(t, hangs+picky)
+	values.set(t, "x=typo")
+	s.awaitStatus(isRejectedValue)
+	s.a.isDrained.Store(true)
+	s.awaitFile("loaded", "b c on")
+	testutil.WriteFile(t, s.path("hang"), "")
+	s.awaitFile("seen", "b c typo")
+	stop()
+	wantFile(t, s.options.Out, "b c on")
+}
+
 // The file that is found has the value already, so the program rejects that file too.
 func TestValueIsHeldAfterARestartDuringItsReload(t *testing.T) {
 	s, values := newValuesSite(t, withValue)
