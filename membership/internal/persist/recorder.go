@@ -29,7 +29,7 @@ type Recorder struct {
 	enabled             bool
 	clock, event, query uint64 // the latest times in the snapshot
 	eventsBefore        uint64 // all earlier user events are finished
-	due                 int64  // when to record the membership clock next
+	due                 int64  // when to record the membership clock, or env.Never; see Arm
 
 	retagged map[string]*eventbus.Member // alive members whose tags are newer than the snapshot's
 	tagsAt   int64                       // when they may be recorded
@@ -74,7 +74,10 @@ func (w *Recorder) recording() bool { return w.enabled && !w.env.Stopped() }
 // Once the local member is leaving, members are no longer recorded. The next run would otherwise
 // rejoin the cluster that it has left.
 func (w *Recorder) Record(r snapshot.Record) {
-	if w.recording() && (w.env.State() == env.Alive || r.LTime > 0) {
+	// A record without a Lamport time counts as one about members, whatever its kind is. So the
+	// record of the leave itself must be written while the state is still Alive.
+	hasLTime := r.LTime > 0
+	if w.recording() && (w.env.State() == env.Alive || hasLTime) {
 		kept := r
 		w.env.Emit(effect.Effect{Kind: effect.KindSnapshot, Record: &kept})
 	}
@@ -162,6 +165,8 @@ func (w *Recorder) RecordEvent(e *eventbus.Event, stamp uint64, replaces bool, c
 	if replaces {
 		w.Record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: eventbus.NameKey(e).Hash})
 	}
+	// The clock follows the event. For a clock without its event, the snapshot marks all earlier
+	// events as finished.
 	w.recordLTime(snapshot.RecordEventClock, e.LTime, &w.event)
 }
 
@@ -212,6 +217,7 @@ func (w *Recorder) SetBack(kind snapshot.RecordKind) {
 
 // Arm schedules the next record of the clock if it has advanced.
 func (w *Recorder) Arm(at int64, clock lamport.Clock) {
+	// tagsAt may be from long ago, and Deadline must not return a time before this input.
 	w.tagsAt = max(w.tagsAt, at)
 	switch {
 	case !w.recording() || snapshot.ClockRecord(snapshot.RecordClock, clock).LTime <= w.clock:
