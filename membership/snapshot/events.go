@@ -86,6 +86,9 @@ func (f *finishedEvents) dropList() {
 }
 
 // appendTo appends the lines that replay to f.
+//
+// The latest time comes last. If its event were not in the list yet, setLatest would mark all
+// earlier events as finished.
 func (f *finishedEvents) appendTo(dst []byte) []byte {
 	var lines []byte
 	if !f.allUpToLatest() {

@@ -7,6 +7,9 @@ import (
 )
 
 // Image is an immutable copy of a State. Another goroutine can encode it while the state changes.
+//
+// A field that is added to State must be added here, to State.Image and to the lines below.
+// Otherwise each compaction would lose it.
 type Image struct {
 	node, drains string
 	seeds, watch uint64
@@ -52,6 +55,11 @@ func (m *Image) AppendState(dst []byte) []byte {
 }
 
 // appendMembers appends the lines of all members and returns the number of members.
+//
+// The order is part of the format. The alive lines come first, because a replay of one clears the
+// member's failure. The departures follow in the order of their failures, which a replay numbers
+// again. The descriptions come last, because they apply only to known members. n must be the number
+// that State.endFullState counts.
 func (m *Image) appendMembers(dst []byte) (lines []byte, n int) {
 	var failed []*member
 	for i := range m.members {
@@ -103,6 +111,7 @@ func (m *Image) appendRest(dst []byte) []byte {
 	dst = AppendChecksummed(dst, appendClock(nil, clockPrefix, m.clock))
 	dst = m.events.appendTo(dst)
 	dst = AppendChecksummed(dst, appendClock(nil, queryClockPrefix, m.query))
+	// The leave is the last line, because a later alive line would undo it: see State.setAlive.
 	if m.leaving {
 		dst = AppendChecksummed(dst, []byte(leaveLine+"\n"))
 	}

@@ -123,6 +123,9 @@ func (s *State) setLeave() {
 
 // put updates the address of the member called name and returns it. It adds the member if
 // necessary. If it cannot be recorded, put returns nil and the reason.
+//
+// A new or reused member is neither alive nor failed, but is not counted in s.removed. The caller
+// must therefore set alive or failure, with its counter, before it calls anything else.
 func (s *State) put(name, addr []byte) (m *member, reason string) {
 	if i, known := s.lookUp(name); known {
 		m = &s.members[i]
@@ -160,6 +163,7 @@ func (s *State) put(name, addr []byte) (m *member, reason string) {
 	return &s.members[len(s.members)-1], ""
 }
 
+// clearStatus makes m neither alive nor failed, without counting it as removed. It is only for put.
 func (s *State) clearStatus(m *member) {
 	if m.alive {
 		s.alive--
@@ -182,6 +186,9 @@ func (s *State) reclaim() {
 
 // removeFunc deletes the members for which del returns true, and those that were removed earlier.
 // The others keep their order.
+//
+// It rebuilds the index and all counters. Pointers to members and their indexes are invalid
+// afterwards, and so also after reclaim, setNotAlive and setFailed, which may call it.
 func (s *State) removeFunc(del func(m *member) bool) {
 	kept := make([]member, 0, s.alive+s.failed)
 	s.index = make(map[string]int32, s.alive+s.failed)

@@ -66,6 +66,10 @@ func Replay(src io.Reader, rejoin bool) (*State, Report) {
 	return r.state, r.report
 }
 
+// replay reads a file through one buffer.
+//
+// Invariant: offset + long + end is the number of bytes read so far. offset is always at the start
+// of a line, and so is buf unless long is positive.
 type replay struct {
 	state  *State
 	report Report
@@ -81,6 +85,8 @@ func (r *replay) applyBuffered(last bool) {
 	r.skipLong()
 	lines := r.buf[:bytes.LastIndexByte(r.buf[:r.end], '\n')+1]
 	done := r.applyBlocks(lines)
+	// No checksum follows these lines in the buffer. One that is still to be read covers at most
+	// checksumBytesMax, so only the lines before that many bytes are applied now.
 	rest := lines[done:]
 	if !last {
 		rest = rest[:bytes.LastIndexByte(rest[:max(0, len(rest)-checksumBytesMax)], '\n')+1]
@@ -90,6 +96,7 @@ func (r *replay) applyBuffered(last bool) {
 	}
 	r.apply(rest, true)
 	r.discard(done + len(rest))
+	// The buffer is full, and has no newline. skipLong drops the rest of this line.
 	if r.end == len(r.buf) {
 		r.long, r.end = r.long+int64(r.end), 0
 	}

@@ -16,7 +16,7 @@ const NoEntries = -1
 // the zero value is empty.
 type Replica struct {
 	Table Table
-	Sum   uint64 // of Table
+	Sum   uint64 // Table.Sum(); change Table only through With, which keeps the two in step
 	// IsCurrent reports that the table has been compared with the cluster. A host that starts alone
 	// with an old disk uses its table, but a new host must not take that for the cluster's.
 	IsCurrent bool
@@ -91,12 +91,15 @@ func (r Replica) Request(to string, after int64) Message {
 // merge returns r with the table of m, if that can be known. If m lacks a name in asked, so does
 // its sender.
 func (r Replica) merge(m *Message, asked map[string]Entry) Replica {
+	// The origins are compared first. A merge would unite them, and neither table could yield
+	// afterwards.
 	if m.Origin.yieldsTo(r.Table.Origin, r.Keys) {
 		return r
 	}
 	if r.Table.Origin.yieldsTo(m.Origin, r.Keys) {
 		return r.yield(m)
 	}
+	// isKnown means that the whole table of the sender is known here, and is merged.
 	isKnown := m.TableSum() == r.Sum
 	if !isKnown {
 		var theirs Table
@@ -138,6 +141,8 @@ func (t Table) without(entries map[string]Entry) Table {
 func (r Replica) OnRequest(q *Message) (Replica, Message) {
 	r = r.merge(q, nil)
 	reply := r.Request("", NoEntries)
+	// The first case that applies decides. A request with After has Changes, too, and its sender
+	// concludes that this member lacks each of these names unless the reply has it: see merge.
 	switch {
 	case r.Sum == q.TableSum():
 		// The peer lacks nothing.
@@ -159,6 +164,10 @@ func (r Replica) OnRequest(q *Message) (Replica, Message) {
 
 // OnReply merges the reply to q. It returns the next request, or nil if each member has all that
 // the other had. Each request has more entries than the one before it.
+//
+// The requests escalate in the order of the cases below: a description, the entries that the peer
+// seems to lack, the recent entries of both sides, and the whole table. The reply to a whole table
+// always ends the exchange, even if the sums still differ.
 func (r Replica) OnReply(q, reply *Message) (_ Replica, next *Message) {
 	var asked map[string]Entry
 	if q.After != 0 {
@@ -169,6 +178,8 @@ func (r Replica) OnReply(q, reply *Message) (_ Replica, next *Message) {
 		return r, nil
 	}
 	to, latest := string(q.To), r.Table.Latest()
+	// q.Changes is nil only in a request that had no list of entries. An empty list is not nil, so
+	// it counts as a step that was tried.
 	differencesMayHelp := reply.Table == nil
 	hasLearned := r.Sum != q.TableSum()
 	switch {
@@ -177,6 +188,8 @@ func (r Replica) OnReply(q, reply *Message) (_ Replica, next *Message) {
 		next = new(r.Request(to, reply.Latest))
 	case differencesMayHelp && (q.After == 0 || hasLearned):
 		// Both have probably written at about the same time, so they exchange their recent entries.
+		//
+		// The stamp is at least 1, because an After of 0 means that the request has none.
 		after := cmp.Or(q.After, max(1, min(latest, reply.Latest)-concurrentMillis))
 		next = new(r.Request(to, after))
 		next.After = after

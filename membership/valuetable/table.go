@@ -37,6 +37,9 @@ var (
 )
 
 // Entry is the latest write to a name. An empty Text records a deletion.
+//
+// Each field must be part of both compare and Table.Sum. If compare lacked one, two members could
+// each keep their own entry. If Sum lacked one, they would not notice that they differ.
 type Entry struct {
 	Text  string `json:"value,omitempty"`
 	Stamp int64  `json:"stamp"` // milliseconds since 1970, or more
@@ -69,6 +72,10 @@ func (e Entry) compare(other Entry) int {
 }
 
 // Table is an immutable set of entries. The zero value is empty.
+//
+// Tables share their Origin and Entries, so code that changes the entries must copy them first.
+// Each field must be part of Equal and Sum, and each except Entries must reach Message.expand
+// through describe.
 type Table struct {
 	Origin Origin `json:"origin,omitempty"`
 	// Born is the stamp of the first write. It is 0 in a table of the last release.
@@ -86,6 +93,9 @@ func (t Table) Equal(other Table) bool {
 }
 
 // Sum returns a hash of the content. It is 0 only for an empty table.
+//
+// Members compare their sums, so the bytes that are hashed are part of the protocol. With another
+// encoding, equal tables would look different to earlier releases.
 func (t Table) Sum() uint64 {
 	if t.Equal(Table{}) {
 		return 0
@@ -121,6 +131,9 @@ func (t Table) Latest() int64 {
 }
 
 // Merge returns the later write for each name.
+//
+// The result must not depend on the order of a and b. Two members merge the same pair of tables in
+// opposite orders, and must end with the same Sum.
 func Merge(a, b Table) Table {
 	if areBegunApart := a.Born != b.Born && a.Born != 0 && b.Born != 0; areBegunApart {
 		if a.isSmallerThan(b) {
@@ -248,6 +261,8 @@ func (t Table) has(texts map[string]string) bool {
 // Previous returns the texts whose write undoes a change. names must all belong to that change, and
 // include each name whose text it has changed. An undo could otherwise combine the host of one
 // change with the port of another.
+//
+// names must not be empty.
 func (t Table) Previous(names []string) (map[string]string, error) {
 	texts := make(map[string]string)
 	first := t.Entries[names[0]]

@@ -40,6 +40,7 @@ func (t *Table) WithHandover(now int64, s *swim.State, request []byte) []byte {
 		}
 		return appendHandover(user, now, h)
 	}
+	// If the local watch has not begun, it begins here, so that the peer takes it with the list.
 	t.keepWatch(now, h.watch)
 	h.watch = t.memory.watch
 	return appendEntries(appendHandover(user, now, h), now, t.departed(now, s.Members))
@@ -96,6 +97,7 @@ func (t *Table) suspectEntry(now int64, r *record) *remembered {
 func (t *Table) MergeHandover(now int64, s *PushPull) (ask string) {
 	own := t.memory.watch
 	peer, err := decodeHandover(now, s.Handover)
+	// The first case that applies decides. peer is valid only after the two cases for errors.
 	switch {
 	case errors.Is(err, errNoHandover) || t.cfg.HashiCorp:
 		t.compareNames(now, s)
@@ -167,6 +169,9 @@ func (t *Table) takeList(now int64, own watch, peer handover) {
 		t.dropHandover(err)
 		return
 	}
+	// former is taken before adopt replaces entries. An entry that is still the same pointer
+	// afterwards is one that the peer's list has not replaced. Nothing may call rememberedList
+	// until both loops have ended.
 	former := t.rememberedList()
 	var taken map[netip.AddrPort]bool
 	if len(list)+len(former) > 0 {
@@ -196,6 +201,7 @@ func (t *Table) takeList(now int64, own watch, peer handover) {
 			}
 		}
 	}
+	// This comes last, because the snapshot must get the new watch after the new list.
 	t.keepWatch(now, peer.watch)
 }
 
@@ -272,6 +278,8 @@ func (t *Table) adopt(now int64, x *remembered, doubtsAges bool) {
 		x.member.Status = eventbus.StatusLeft
 		x.ltime = i.ltime
 	}
+	// The status above selects the timeout, and the local time of departure may save the member.
+	// Both must be final before the test for expiry below.
 	if old := t.memory.byName[name]; old != nil {
 		x.inherit(old)
 		if t.prefersOwnTime(now, x, old, doubtsAges) {

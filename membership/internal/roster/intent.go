@@ -71,6 +71,7 @@ func (t *Table) OnLeaveIntent(now int64, ltime uint64, name string, prune bool) 
 	if !relay {
 		return false, err
 	}
+	// The member was unknown, or the intent has just pruned it. No view shows its leave.
 	if t.find(name) == nil {
 		t.removals.add(name)
 	}
@@ -90,6 +91,8 @@ func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (
 		t.correctMemory(now, name, i, prune)
 		return t.storeIntent(name, i)
 	}
+	// This comes before the test for a stale intent, which would ignore an equal time. The clock
+	// has witnessed ltime, so the announcement is later.
 	if name == t.local && t.env.State() == env.Alive && ltime >= t.ltime(r) {
 		// An operator has forced the local member to leave, although it is running. Without a newer
 		// join intent, all peers would list it as leaving. An equal time is refuted, too: of two
@@ -160,6 +163,7 @@ func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record)
 		t.setLeaveLTime(r, min(last, ltime-1))
 	}
 	t.setLTime(r, ltime, false)
+	// The next two tests need the status from before the intent, so the status changes last.
 	wasPruned := t.cancelPrune(r)
 	if wasPruned && r.member.Status == eventbus.StatusLeaving {
 		t.noteRefutedPrune(now, r)

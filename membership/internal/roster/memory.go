@@ -27,7 +27,13 @@ const contactTimeMin = time.Hour
 
 // memory holds the remembered members.
 //
-// Invariant: no name is that of a member of the table.
+// Invariants:
+//   - No name is that of a member of the table.
+//   - Only remember and unremember change byName.
+//   - failedSum is the sum of remembered.failedSum over byName. Code that changes the status or
+//     isPrivate of a stored member subtracts its share before, and adds it afterwards.
+//   - noteMemoryChange follows each change that a view or a push/pull shows.
+//   - A change of a member reaches the snapshot only through recordMemory or forget.
 type memory struct {
 	byName map[string]*remembered
 	// byAddr has the names that Displace may concern. Some may have been removed or have moved.
@@ -156,6 +162,9 @@ func (t *Table) remember(x *remembered) {
 
 // unremember removes the named member from the memory, and returns it. It returns nil if there is
 // none.
+//
+// The snapshot is not changed. Use forget unless another entry or a member event replaces the
+// member there.
 func (t *Table) unremember(name string) *remembered {
 	m := &t.memory
 	x := m.byName[name]
@@ -241,6 +250,7 @@ func (t *Table) correctMemory(now int64, name string, i intent, prune bool) {
 	if x == nil || i.ltime < x.ltime {
 		return
 	}
+	// A prune also applies at an equal time, so it comes before the test for a duplicate.
 	if prune {
 		t.prunes.remember(x.member.Name, donePrune{i.ltime, now + pruneRepeatInterval})
 		t.forget(name)
@@ -302,6 +312,9 @@ func (t *Table) recordMemory(x *remembered) {
 }
 
 // rememberedList returns all remembered members sorted by name. It is valid until the next call.
+//
+// A loop over the result may call remember and forget, which leave the slice as it is. It must not
+// call rememberedList, directly or through another method: that compacts the slice in place.
 func (t *Table) rememberedList() []*remembered {
 	m := &t.memory
 	switch {

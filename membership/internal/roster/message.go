@@ -51,6 +51,9 @@ type userState struct {
 //	     Events list of (nil | {Events list of {Name string, Payload bytes}, LTime uint}),
 //	     LTime uint, LeftMembers list of string, QueryLTime uint,
 //	     StatusLTimes map of string to uint}
+//
+// effect.ApplicationState.AddTo recognises the first two bytes, which include the number of fields.
+// A further field also needs new values for stateHeadWith and stateHeadWithout there.
 func (p *userState) encode() []byte {
 	size := 128 + len(p.replay) + len(p.statuses.encoded)
 	for _, name := range p.statuses.left {
@@ -150,6 +153,8 @@ func (d *decoder) statusLTimes(known *Syncer, left []string) (statuses []StatusL
 	if d.Fault() != nil {
 		return nil, 0
 	}
+	// left is nil if LeftMembers has not been decoded yet. It may then follow, and Merge needs the
+	// times of the members that it names, even if they are stale.
 	compare := left != nil && len(left) == 0 && known != nil && len(known.t.departures) == 0
 	statuses, cursor := known.statusBuffer(n), known.nameCursor()
 	for range n {

@@ -24,9 +24,13 @@ const (
 
 // prunes holds the members that an operator asked to remove.
 type prunes struct {
-	deadlines map[uint32]int64 // of pending prunes, by member number
-	queue     []pendingPrune   // earliest first; obsolete if deadlines differs
-	done      map[string]donePrune
+	// deadlines has the pending prunes by member number, and decides whether one is pending. A
+	// deferred prune has no valid entry in queue: Table.OnDeparture completes it.
+	deadlines map[uint32]int64
+	// queue is sorted by time only because all prunes wait equally long. An entry is obsolete if
+	// deadlines differs, and stays until nextDeadline reaches it.
+	queue []pendingPrune
+	done  map[string]donePrune
 	// refuted has, by name, until when a departure completes the prune that the member has refuted.
 	// Each name is that of a present member.
 	refuted map[string]int64
@@ -185,6 +189,9 @@ func (t *Table) cancelPrune(r *record) bool {
 // alive according to isAlive, is removed once it has departed. Otherwise it would be missing from
 // the table while it runs, until it fails and returns.
 func (t *Table) firePrunes(now int64, isAlive func(name string) bool) {
+	// nextDeadline drops obsolete entries, so queue[0] is the prune that is due. Each pass must
+	// make that entry obsolete, by deferring the prune or removing the member. Otherwise the loop
+	// would not end.
 	for t.prunes.nextDeadline() <= now {
 		r := t.at(t.prunes.queue[0].id)
 		if r.member.Status == eventbus.StatusLeaving && isAlive(r.member.Name) {

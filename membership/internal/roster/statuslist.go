@@ -16,7 +16,7 @@ const statusBytesMax = 12
 // statusList is the encoded list of member statuses in a push/pull.
 type statusList struct {
 	encoded  []byte   // the field StatusLTimes
-	len      int      // members in encoded
+	len      int      // members of the table in encoded; remembered ones do not count
 	left     []string // the field LeftMembers
 	inferred bool     // the Lamport time of a member that has not left is inferred
 	shared   bool     // several members of a simulation use the list
@@ -29,6 +29,8 @@ func (y *Syncer) encodeStatuses(omit func(r *record) bool) *statusList {
 		return y.t.statuses
 	}
 	list := &statusList{left: make([]string, 0, y.t.left), len: y.t.count}
+	// The header of the map comes first, so the count must be exactly the number of members that
+	// appendStatus appends below.
 	if y.t.leaving > 0 {
 		list.len = 0
 		for r := range y.t.each {
@@ -46,6 +48,7 @@ func (y *Syncer) encodeStatuses(omit func(r *record) bool) *statusList {
 	for _, m := range remembered {
 		list.encoded = msgpack.AppendUint(msgpack.AppendRawString(list.encoded, m.Name), 0)
 	}
+	// Whether a leaving member is omitted changes with the time, so such a list is not cached.
 	if y.t.leaving == 0 {
 		list, y.t.statuses = y.t.shared.shareStatuses(list)
 	}

@@ -79,6 +79,9 @@ func (w watch) covers(at int64) bool {
 
 // beats reports whether the list of w is at least as good as that of other. The older watch wins,
 // unless the younger one has a newer snapshot.
+//
+// Two members evaluate this with the arguments exchanged. Of two different watches that have begun,
+// exactly one must win. Otherwise the members would both keep their lists, or exchange them.
 func (w watch) beats(other watch, now int64) bool {
 	if w.isOlder(other) {
 		return !w.lacks(other.origin, now)
@@ -101,6 +104,8 @@ func (w watch) isOlder(other watch) bool {
 //
 // After a power cut, an old laptop may boot first. The snapshot of a server that boots a minute
 // later must replace its list.
+//
+// The first case that applies decides. Lamport times come before ages, which depend on wall clocks.
 func (w watch) lacks(o origin, now int64) bool {
 	switch {
 	case o.at == longAgo || o.watch == peerWithoutWatch || !w.isNew(now):

@@ -45,7 +45,9 @@ type Keeper struct {
 	gossip   *spread.Sender
 	newQuery func() eventbus.QueryMessage
 
-	isOff   bool // see Disable
+	isOff bool // see Disable
+	// replica is never modified, because callers keep the pointer and compare it. Each change goes
+	// through replace, which stores a new copy.
 	replica *valuetable.Replica
 	// offerAt is when the table is offered, or env.Never if it has been since its last change.
 	offerAt int64
@@ -67,9 +69,11 @@ type Keeper struct {
 
 // fetch is an exchange with one peer.
 type fetch struct {
-	request  *valuetable.Message
-	exchange swim.Exchange // 0 until the request is sent
-	at       int64         // when the fetch began
+	request *valuetable.Message
+	// exchange is 0 while the request waits for Fire. OnExchange cannot send the next request
+	// itself: it runs while the outputs of the failure detector are being taken.
+	exchange swim.Exchange
+	at       int64 // when the fetch began
 }
 
 func (f fetch) isUnsent() bool { return f.exchange == 0 }
@@ -205,6 +209,7 @@ func (k *Keeper) isWorthFetching(m wire.JoinIntent) bool {
 
 // Deadline returns when Fire must be called.
 func (k *Keeper) Deadline() int64 {
+	// The start of a fetch is in the past, so a request that waits is due immediately.
 	if i := slices.IndexFunc(k.fetches, fetch.isUnsent); i >= 0 {
 		return k.fetches[i].at
 	}
@@ -236,6 +241,7 @@ func (k *Keeper) Fire(now time.Time) {
 			request := k.replica.Request(k.wanted.Node, valuetable.NoEntries)
 			k.fetches = append(k.fetches, fetch{request: &request, at: at})
 		}
+		// The offer is also cleared if it has started no fetch. Otherwise Fire would stay due.
 		k.wanted = wire.JoinIntent{}
 	}
 	for i, f := range k.fetches {
@@ -273,6 +279,7 @@ func (k *Keeper) OnExchange(now time.Time, e *swim.Event) bool {
 	isUseful := false
 	if reply, err := valuetable.DecodeMessage(e.Payload); e.Err == nil && err == nil {
 		if next := k.OnReply(now, f.request, &reply); next != nil {
+			// The fetch continues, and Fire sends this request.
 			f.request = next
 			f.exchange = 0
 			return true
