@@ -57,6 +57,8 @@ func (c *Cluster) Leave(now time.Time, token Token) error {
 		c.env.Done(Done{Token: token})
 		return nil
 	}
+	// Both records must precede leave.Start: once the state is Leaving, the recorder drops them.
+	// The tags come first, because the snapshot ignores members after the leave.
 	c.recorder.RecordTags(c.env.At(now))
 	c.recorder.Record(snapshot.Record{Kind: snapshot.RecordLeave})
 	if c.joins.IsDialing() || c.reconnect.HasCandidates() {
@@ -196,6 +198,8 @@ func (c *Cluster) Shutdown(now time.Time) {
 	if c.env.Stopped() {
 		return
 	}
+	// leave.Stop reports the unsent events, and events.Stop delivers and records the waiting ones.
+	// The state changes last, because the recorder writes nothing after StateShutdown.
 	c.joins.Stop()
 	c.commands.Stop()
 	c.leave.Stop()

@@ -136,6 +136,9 @@ func (c *Cluster) nextSwimDeadline() int64 {
 }
 
 // nextOwnDeadline returns the earliest deadline outside the failure detector.
+//
+// Each deadline here needs an entry in fireOwnTimers that moves it, or the driver would call
+// HandleDeadline without end. endInput caches the result in c.due.
 func (c *Cluster) nextOwnDeadline() int64 {
 	return min(
 		c.table.Deadline(), c.recorder.Deadline(), c.commands.Deadline(), c.events.Deadline(), c.reconnect.Deadline(),

@@ -149,6 +149,9 @@ func (c *Client) move(rtt float64, other *Coordinate, u Uniform) {
 }
 
 // applySpring is the update step of Vivaldi: it changes the error, and moves the local coordinate.
+//
+// The conversions to float64 in this file are not redundant. They prevent fused multiplication and
+// addition, with which seeded runs would differ between machines.
 func (c *Client) applySpring(rtt float64, other *Coordinate, u Uniform) {
 	apart := c.local.minus(other)
 	length := magnitude(&apart)

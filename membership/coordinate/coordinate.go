@@ -123,6 +123,9 @@ func (c *Coordinate) minus(other *Coordinate) (v [Dimensions]float64) {
 // another node with the given height. A negative force moves c towards that node. The height of c
 // changes by its share in the distance. If both nodes have the same position, u selects a random
 // direction. push overwrites apart with the direction.
+//
+// The conversions to float64 in this file are not redundant. They prevent fused multiplication and
+// addition, with which seeded runs would differ between machines.
 func (c *Coordinate) push(force float64, apart *[Dimensions]float64, m, height float64, u Uniform) {
 	by := 1 / m
 	if m <= nearZero {

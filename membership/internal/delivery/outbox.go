@@ -27,14 +27,19 @@ const (
 // push/pull. Package repair uploads the large ones, a leave hands all of them over, and a stop
 // reports the rest.
 //
-// Invariants: events is sorted by Lamport time; large counts the large ones.
+// Invariants: events is sorted by Lamport time; large counts the large ones. Only keep adds events,
+// in the order of their times, and only removeIf removes single ones. A clock that is set back
+// replaces the whole outbox.
 type outbox struct {
 	events    []unconfirmed
 	large     int
 	abandoned uint64 // events that became too old for the history, and are not reported yet
 	givenUp   uint64 // the Lamport time of the latest event that was abandoned or reported
 	handed    uint64 // a peer has accepted the events before this Lamport time, and spreads them
-	acksLeft  int    // of confirmationAcks
+	// acksLeft is the number of acks for which delaysSending may still hold events back.
+	// confirmRange and the confirmation of a large event set it to confirmationAcks. Each ack takes
+	// one.
+	acksLeft int
 	// hasTakenWaiting reports that a handover has filled the history: see storeWaiting. It is reset
 	// once no event waits.
 	hasTakenWaiting bool
@@ -160,6 +165,8 @@ func (p *Pipeline) NeedsHandover() bool {
 
 // AppendHandover appends the next events of the handover, encoded for a push/pull. end is the
 // argument for OnHandedOver.
+//
+// NeedsHandover must be true, so that the outbox is not empty.
 func (p *Pipeline) AppendHandover(now time.Time, dst []byte) (_ []byte, end uint64) {
 	p.releaseEarly(now)
 	p.storeWaiting(now)
@@ -207,6 +214,7 @@ func (p *Pipeline) OnHandedOver(end uint64) {
 	p.outbox.confirmRange(min(from, end), end, anySize)
 	p.reportUnheard(p.outbox.abandoned, "may be lost")
 	p.outbox.abandoned = 0
+	// Further parts follow, or some members cannot fetch the events and depend on their gossip.
 	if end < now || !p.gossip.Repaired() {
 		return
 	}

@@ -41,6 +41,8 @@ type ApplicationState struct {
 // requests the state of the peer without sending any. Except in joins, a reply omits a large state
 // if its hash equals the Sum or Merged of the request, because the requester already has it.
 const (
+	// The counts follow from the six fields that package roster encodes. With another count, AddTo
+	// would silently add nothing.
 	stateHeadWith    = "\x02\x87\xa3App" // type, map of 7, name of the first field
 	stateHeadWithout = "\x02\x86"
 )

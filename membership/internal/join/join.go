@@ -43,7 +43,7 @@ type Joiner struct {
 
 	running []*joinCommand
 	dials   []joinDial
-	dialAt  int64      // when to dial further targets
+	dialAt  int64      // when to dial further targets, or env.Never; dialJoins recomputes it
 	sync    *stateSync // nil without application state
 }
 
@@ -186,6 +186,8 @@ func (js *Joiner) OnExchange(now time.Time, e *swim.Event) bool {
 	if e.Err == nil {
 		d.join.joined++
 	}
+	// A dial is free. Fire starts the next one, because a dial is an input of the failure detector,
+	// whose packets the driver may not have taken yet.
 	if d.join.next < len(d.join.targets) {
 		js.dialAt = js.env.At(now)
 	}
@@ -217,6 +219,8 @@ func (js *Joiner) PushPullWithAny(now time.Time) {
 }
 
 // Finish ends the commands without remaining targets.
+//
+// onContacted and finishJoin run while js.running is being compacted, and must not use that list.
 func (js *Joiner) Finish(now time.Time) {
 	js.running = slices.DeleteFunc(js.running, func(j *joinCommand) bool {
 		if !j.contacted && j.pending == 0 && j.next == len(j.targets) {

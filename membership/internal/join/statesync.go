@@ -30,6 +30,10 @@ const (
 // If a member has received no state when it has joined, it asks random members until one sends its
 // state. Later it contacts the members that have state, unless it has exchanged states in time
 // anyway.
+//
+// One timer serves both purposes. While asked is not nil, at is the next step of the search.
+// Otherwise armStateSync has set it to the next contact with a source, or to env.Never. Code that
+// sets asked to nil must therefore call armStateSync.
 type stateSync struct {
 	at         int64           // time of the next additional push/pull
 	receivedAt int64           // time of the last state that was not empty
@@ -110,11 +114,14 @@ func (js *Joiner) onStateReceived(now time.Time, x swim.Exchange, state *effect.
 	if _, known := js.node.Lookup(state.From); known { // the peer may have sent any text
 		s.addSource(state.From)
 	}
+	// The first case that applies decides: the last one sees only empty states without a sum or an
+	// error.
 	switch {
 	case len(state.State) > 0, state.Sum != 0 && !x.IsAccepted():
 		// A reply has only the sum if the local member already has that state.
 		s.asked, s.receivedAt = nil, js.env.At(now)
 	case state.Sum != 0, state.Error != "": // the peer has a state that must still be requested
+		// The planned push/pull is not postponed, so that such messages cannot delay it forever.
 		if s.at != env.Never {
 			return
 		}

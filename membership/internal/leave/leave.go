@@ -36,6 +36,8 @@ type Detector interface {
 }
 
 // Leaver holds the local member's leave, if it is in progress.
+//
+// A flush uses the same step, token and deadline as a leave, so Start ends a flush first.
 type Leaver struct {
 	env    *env.Env
 	node   Detector
@@ -44,19 +46,26 @@ type Leaver struct {
 	events *delivery.Pipeline
 	cfg    *env.Settings
 
-	step        leaveStep
-	token       effect.Token
-	id          broadcast.ID // of the leave intent
-	deadline    int64        // of the step
-	intentErr   error        // why the leave intent was not gossiped
-	startedAt   int64
-	lingeringAt int64 // next FireLingering
+	step  leaveStep
+	token effect.Token
+	// id is that of the leave intent, or 0 while none has been queued: see OnJoined.
+	id broadcast.ID
+	// deadline is when Fire looks at the step again. It is env.Never in leaveNot, and each change
+	// of step must set it.
+	deadline int64
+	// intentErr is what Fire logs at the end of leaveIntentQueued. It is errIntentTimeout from the
+	// moment the intent is queued, until OnIntentSent stores the real result.
+	intentErr error
+	startedAt int64
+	// lingeringAt is the next FireLingering, or env.Never. It is independent of the local leave.
+	// FireLingering stops it, and Arm starts it again.
+	lingeringAt int64
 
 	expectsPeers bool
 
 	handover handover
 	limits   handoverLimits
-	endBy    int64 // latest deadline of the remaining steps
+	endBy    int64 // latest deadline of the later steps; Fire sets it while events delay the leave
 }
 
 // handoverLimits keep a handover, or gossip to failed members, from making a leave miss the
@@ -204,6 +213,9 @@ func (l *Leaver) Fire(now time.Time) {
 
 // awaitsEventsUntil returns until when local user events delay the departure, or 0 if none needs
 // this member to reach a peer. endBy limits the steps after such a delay.
+//
+// The first case that applies decides. The handover case, and events that are left while no other
+// member is present, reach the last line, which applies the deadline of the driver.
 func (l *Leaver) awaitsEventsUntil() (until, endBy int64) {
 	until = l.startedAt + int64(l.cfg.BroadcastTimeout)
 	switch {

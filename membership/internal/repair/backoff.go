@@ -97,6 +97,8 @@ func (rp *Repairer) onRepaired(b *backoff, peer string, learned bool) {
 
 // onRepairFailed delays the repairs with a peer that keeps failing. It allows one with another peer
 // immediately.
+//
+// b is the backoff for all peers, of the comparisons or of the fetches.
 func (rp *Repairer) onRepairFailed(now time.Time, b *backoff, peer string) {
 	least := int64(rp.cfg.ProbeInterval) / 2
 	own := rp.failing.remove(peer)
@@ -110,6 +112,8 @@ func (rp *Repairer) onRepairFailed(now time.Time, b *backoff, peer string) {
 	if areTooMany {
 		rp.failing = slices.Delete(rp.failing, 0, 1)
 	}
+	// The peer now has a backoff of its own, so the doubling of b for this repair is undone. b
+	// keeps growing only if too many peers fail in a row: see failingPeersMax.
 	if !areTooMany || b.failures <= failingPeersMax {
 		b.delay, b.notBefore = b.delay/2, 0
 	}

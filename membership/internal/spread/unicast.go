@@ -72,6 +72,7 @@ func (g *Sender) Deadline() int64 { return g.wakeAt }
 // Flush sends the unicasts that are due. It stops at each message of Hold that is due, and returns
 // it. The caller may queue more messages then, and must call Flush until it returns nil.
 func (g *Sender) Flush(now time.Time) (held []byte) {
+	// A new pass recomputes wakeAt. An interrupted one must keep what it has found so far.
 	if g.flushed == 0 {
 		g.wakeAt = env.Never
 	}
@@ -90,11 +91,16 @@ func (g *Sender) Stop(now time.Time) {
 	g.Flush(now)
 }
 
+// flush continues a pass over unicasts, which it compacts in place. unicasts[:waiting] are kept for
+// later, unicasts[waiting:flushed] are finished, and the rest has not been looked at. Both cursors
+// are 0 between passes. They are fields because a pass is interrupted at each held message, and the
+// caller may append unicasts meanwhile.
 func (g *Sender) flush(now time.Time) (held []byte) {
 	for g.flushed < len(g.unicasts) {
 		u := g.unicasts[g.flushed]
 		g.flushed++
 		var err error
+		// The first case that applies decides. A copy is also a stream, so its limit comes first.
 		switch {
 		case u.at > g.env.At(now):
 			g.unicasts[g.waiting], g.wakeAt = u, min(g.wakeAt, u.at)
