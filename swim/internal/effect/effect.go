@@ -278,6 +278,9 @@ func (o *Outbox) Add(kind Kind) *Effect {
 func (o *Outbox) Reserve(n int) { o.list = slices.Grow(o.list, n) }
 
 // reset sets e to Effect{Kind: kind}, but keeps the memory of its bytes.
+//
+// It names each field, so a new field of Effect must be cleared here. Otherwise it would keep its
+// value from an earlier input.
 func (e *Effect) reset(kind Kind) {
 	e.Kind, e.Checksum, e.WantReply, e.Probe, e.Exchange = kind, false, false, 0, 0
 	e.To, e.State, e.Deadline, e.Event = netip.AddrPort{}, nil, time.Time{}, nil

@@ -52,6 +52,9 @@ func (k Kind) String() string {
 const singles = Proxied
 
 // Handle identifies an armed keyed timer. 0 is invalid.
+//
+// Start reuses a handle once its timer was stopped or has fired. Using it after that would change
+// another timer.
 type Handle uint32
 
 // keyedTimer is a timer for one member index or sequence number, the key.
@@ -148,6 +151,7 @@ func (t *Set) noteFirst() {
 
 // Due returns the earliest deadline, or Never.
 func (t *Set) Due() int64 {
+	// This names each slot, so a new Kind before Proxied needs another term here.
 	s := &t.single
 	return min(s[0], s[1], s[2], s[3], s[4], s[5], s[6])
 }

@@ -8,6 +8,8 @@ import (
 	"serf/swim/msgpack"
 )
 
+// The lists of names are part of the wire format, because a peer may send a message as an array in
+// this order. New fields go after the empty name: see msgpack.Fields.Begin.
 var pingFields = []string{"SeqNo", "Node", "SourceAddr", "SourcePort", "SourceNode", "", "Digest"}
 
 // AppendPing appends m, starting with its type byte:
@@ -179,6 +181,7 @@ var (
 func AppendAck(dst []byte, m *Ack) []byte {
 	header := len(dst) + 1
 	dst = appendHead(append(dst, byte(TypeAck)), 2, m.Digest)
+	// The header is one byte, whose low bits count the fields. Busy is inserted as the first.
 	if m.Busy {
 		dst[header]++
 		dst = slices.Insert(dst, header+1, []byte("\xa4Busy\xc3")...)
@@ -239,6 +242,10 @@ func DecodeNack(b []byte) (Nack, error) {
 // Most messages are pings and acks, and nearly all of them have this form: as written by
 // AppendPing, AppendAck and memberlist, with an IPv4 address and a sequence number above 65535.
 // They are decoded in a single step.
+//
+// readFastPing and readFastAck must give the same result as the general decoders, or return false.
+// Their offsets and numbers of fields mirror AppendPing and AppendAck. A message in another form is
+// still decoded, but more slowly.
 func readFastPing(b []byte, m *Ping) bool {
 	m.Digest, b = cutHead(b, TypePing, 5)
 	if len(b) < 6 || string(b[:5]) != "\xa4Node" {
