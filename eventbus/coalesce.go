@@ -128,6 +128,8 @@ func (c *Coalescer) HandleDeadline(now time.Time) {
 func (c *Coalescer) Flush() {
 	var first, groups eventGroups
 	for o := range c.outcomes {
+		// typ is the event that is delivered for the last change. The tests below add the events
+		// that it would hide. The order of delivery is decided after the loop, not by their order.
 		typ := o.Type
 		if typ == MemberJoin && typ == o.Last {
 			// The member has failed and returned within the window. A client that has read the list
@@ -156,6 +158,8 @@ func (c *Coalescer) Flush() {
 		groups.add(typ, o.Member)
 	}
 	groups.moveReplacedTo(&first)
+	// first has only these two types. A failure precedes a leave, as for a member that fails and is
+	// then forced to leave. The other events follow in the order of the values of EventType.
 	c.deliver(MemberFailed, first[MemberFailed])
 	c.deliver(MemberLeave, first[MemberLeave])
 	for t, members := range groups {

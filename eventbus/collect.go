@@ -106,6 +106,7 @@ func (q *Queries) onReply(c *collector, m *ResponseMessage) {
 			Kind: UpdateResponse, Query: c.id, From: from, Payload: bytes.Clone(m.Payload),
 		})
 	}
+	// This follows the update for the reply, because UpdateEnd must be the last one of its query.
 	if isNew && c.complete() {
 		q.end(c, EndComplete)
 	}
@@ -121,7 +122,7 @@ func (q *Queries) MemberDeparted(name string) {
 		wasExpected := c.stopExpecting(name)
 		if wasExpected && c.complete() {
 			q.end(c, EndComplete)
-			continue
+			continue // end has removed c, so the next query is at i now
 		}
 		i++
 	}
