@@ -19,6 +19,10 @@ const restBytes = 1<<16 - slotBytes
 //
 // rest has 2 MiB of address space outside the Go heap, so the garbage collector does not visit it.
 // The system provides its memory when a long packet arrives.
+//
+// msgs[i] points to iovs[i], names[i] and times[i], so a receiver must not be copied after init. mu
+// guards all fields after it. read holds mu while it waits for a packet, so the socket must be
+// closed before free is called.
 type receiver struct {
 	raw   syscall.RawConn
 	stats *Counters
@@ -99,6 +103,7 @@ func (r *receiver) read(b *Batch) error {
 		iov := &r.iovs[i][0]
 		iov.Base = &b.slots[i*slotBytes]
 		iov.SetLen(slotBytes)
+		// The kernel overwrites both lengths, so they are set again for each call.
 		r.msgs[i].hdr.Namelen = unix.SizeofSockaddrInet6
 		r.msgs[i].hdr.SetControllen(int(unsafe.Sizeof(r.times[i])))
 	}

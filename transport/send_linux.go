@@ -22,6 +22,9 @@ const writeTimeout = 20 * time.Millisecond
 var errSendBufferFull = errors.New("socket send buffer is full")
 
 // sender writes batches of packets.
+//
+// msgs[i] points to iovs[i] and names[i], so a sender must not be copied after init. from[i]
+// belongs to the same message. mu guards all fields after it.
 type sender struct {
 	conn  net.Conn
 	raw   syscall.RawConn // of conn
@@ -81,6 +84,7 @@ func (s *sender) writeSome(out []Outgoing) {
 	}
 	for s.next < s.end {
 		err := s.attempt()
+		// full comes first, because a timeout also sets err and errno. Each case must advance next.
 		failed := &out[s.from[s.next]]
 		switch {
 		case s.full:

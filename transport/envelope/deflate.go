@@ -96,6 +96,8 @@ func (d *deflater) encode(w *bitWriter, src []byte) (width uint, ok bool) {
 	shift := uint(bits.LeadingZeros32(mask))
 	limit := len(w.out) - bitSlack
 	width = codeBitsMin
+	// next is the code of the latest entry. inflater.inflate counts in the same way, so that both
+	// widen the codes at the same point. finish repeats these steps for the last code.
 	next := uint32(codeEnd)
 	code := uint32(src[0])
 scan:

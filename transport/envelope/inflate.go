@@ -40,6 +40,8 @@ func (r *bitReader) next(width uint) (code uint32, ok bool) {
 func (d *inflater) inflate(dst, src []byte, limit int) ([]byte, error) {
 	in := bitReader{in: src}
 	out, at := dst[:cap(dst)], len(dst)
+	// next is the highest valid code. Its entry is completed by the code that is read next.
+	// deflater.encode counts in the same way, so that both widen the codes at the same point.
 	width, next := uint(codeBitsMin), uint32(codeEnd)
 	var last entry // the previous code; n is 0 if there is none
 	for {
@@ -90,6 +92,8 @@ func (d *inflater) inflate(dst, src []byte, limit int) ([]byte, error) {
 
 // measure returns the length of the result of inflate, or its error, without writing the result.
 // Excessively compressed data therefore uses no memory.
+//
+// It repeats the steps of inflate with lengths only, so a change of the codes must be made in both.
 func (d *inflater) measure(src []byte, limit int) (size int, err error) {
 	in := bitReader{in: src}
 	width, next, last := uint(codeBitsMin), uint32(codeEnd), uint32(0)

@@ -49,6 +49,8 @@ func (s *Sealer) SealPacket(dst []byte, ring *Keyring, body []byte, sizes []uint
 	if encrypted && s.nonces == nil {
 		return dst, &DecodeError{"encrypt", errNoNonces}
 	}
+	// The headers are reserved by reslicing dst, so Grow must cover all of them. They are filled
+	// from the inside out: the checksum covers the compressed body, and encryption covers both.
 	start := len(dst)
 	dst = slices.Grow(dst, len(body)+2+2*len(sizes)+s.cfg.Overhead(ring))
 	dst = appendLabel(dst, s.cfg.SentLabel())
@@ -98,6 +100,8 @@ func (s *Sealer) SealStream(dst []byte, ring *Keyring, message []byte, initiator
 		bodyAt := len(dst)
 		return s.compress(append(dst, message...), bodyAt), nil
 	}
+	// The header of the frame is authenticated. Its length is therefore computed and written before
+	// the text is encrypted.
 	frameAt := len(dst)
 	payloadAt := frameAt + frameHeaderBytes
 	textAt := payloadAt + sealHeaderBytes(s.cfg.version())
