@@ -277,7 +277,9 @@ func (k *Keeper) OnExchange(now time.Time, e *swim.Event) bool {
 	}
 	f := &k.fetches[i]
 	isUseful := false
-	if reply, err := valuetable.DecodeMessage(e.Payload); e.Err == nil && err == nil {
+	reply, err := valuetable.DecodeMessage(e.Payload)
+	hasReply := e.Err == nil && err == nil
+	if hasReply {
 		if next := k.OnReply(now, f.request, &reply); next != nil {
 			// The fetch continues, and Fire sends this request.
 			f.request = next
@@ -285,11 +287,9 @@ func (k *Keeper) OnExchange(now time.Time, e *swim.Event) bool {
 			return true
 		}
 		isUseful = reply.TableSum() == k.replica.Sum
-	}
-	if e.Err != nil {
-		k.noteFailure(now, string(f.request.To))
-	} else {
 		k.noteCurrent(now)
+	} else {
+		k.noteFailure(now, string(f.request.To))
 	}
 	k.fetches = slices.Delete(k.fetches, i, i+1)
 	k.planRetry(now, isUseful)
@@ -310,7 +310,7 @@ func (k *Keeper) planRetry(now time.Time, wasUseful bool) {
 	}
 }
 
-// noteFailure notes that a fetch from peer did not get a reply.
+// noteFailure notes that a fetch from peer did not get a valid reply.
 func (k *Keeper) noteFailure(now time.Time, peer string) {
 	k.failed++
 	r := *k.replica
