@@ -74,10 +74,10 @@ func (w *Recorder) recording() bool { return w.enabled && !w.env.Stopped() }
 // Once the local member is leaving, members are no longer recorded. The next run would otherwise
 // rejoin the cluster that it has left.
 func (w *Recorder) Record(r snapshot.Record) {
-	// A record without a Lamport time counts as one about members, whatever its kind is. So the
-	// record of the leave itself must be written while the state is still Alive.
-	hasLTime := r.LTime > 0
-	if w.recording() && (w.env.State() == env.Alive || hasLTime) {
+	// A record that is not about a clock counts as one about members. The record of the leave itself
+	// must therefore be written while the state is still Alive.
+	isAboutClock := r.LTime > 0 || r.SetBack
+	if w.recording() && (w.env.State() == env.Alive || isAboutClock) {
 		kept := r
 		w.env.Emit(effect.Effect{Kind: effect.KindSnapshot, Record: &kept})
 	}

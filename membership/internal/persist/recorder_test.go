@@ -67,6 +67,14 @@ func TestTimesAreRecordedOnceUnlessAClockIsSetBack(t *testing.T) {
 	testutil.Want(t, "rejected clock: effects", p.Did(), "log dropped")
 }
 
+// The next run would otherwise restore the wrong time.
+func TestClockIsSetBackDuringALeave(t *testing.T) {
+	p := recording()
+	p.Env.SetState(env.Leaving)
+	p.Recorder.SetBack(snapshot.RecordEventClock)
+	testutil.Want(t, "records", p.Did(), "record event clock 0")
+}
+
 func TestAdvancedClockIsRecordedWithinHalfASecond(t *testing.T) {
 	p := recording()
 	p.Recorder.Arm(0, lamport.ClockAt(2))
