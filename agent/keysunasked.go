@@ -22,6 +22,9 @@ import (
 // check has not shown. They truncate a long list, and are not asked for one that could crash them.
 
 // notWritten matches the error of a member that has installed a key, but could not store it.
+//
+// A response has only a text for that. The expression covers the text of HashiCorp Serf and that of
+// keystore.Store.await, and must change with the latter.
 var notWritten = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[Ff]ailed to write (the )?keyring file: `)
 })

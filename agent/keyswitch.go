@@ -85,6 +85,10 @@ func (a *Agent) switchTo(expected *Keyring, why string) error {
 }
 
 // replaceAllKeys makes ring the keyring, and drops what the old keys have decrypted.
+//
+// The order is the rule. The queries are dropped first, so that none is passed on under the new
+// key. EndEpoch follows drain, which applies the key: a reader that saw the new epoch together with
+// the old keyring would accept a message of an excluded host.
 func (l *loop) replaceAllKeys(now time.Time, ring *Keyring) error {
 	a := l.agent
 	old := a.Keyring()

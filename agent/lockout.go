@@ -136,6 +136,7 @@ func (o *lockOut) check(ctx context.Context, force bool) (objections map[string]
 	case force:
 		return nil, nil
 	}
+	// The first case below that applies gives the error, but the result has all objections.
 	known := o.known()
 	objections = o.omitted(known, rings)
 	hasUnknownName := false
@@ -187,6 +188,7 @@ func (o *lockOut) showsKey(name string, ring eventbus.KeyResponse) bool {
 // the reason. rings has all responses.
 func (o *lockOut) omitted(known map[string]eventbus.Status, rings keystore.Rings) map[string]string {
 	reasons := make(map[string]string)
+	// A response says more than a status, so its cases come first.
 	for name, status := range known {
 		switch {
 		case hasResponded(o.ready, name) || o.named[name]:
@@ -235,6 +237,7 @@ func (o *lockOut) known() map[string]eventbus.Status {
 // finish has the members confirm the switch, and removes all others. It takes no context, because a
 // client that disconnects must not leave the work half done.
 func (o *lockOut) finish() (*KeyResult, error) {
+	// This precedes expel, which removes the members and their statuses from the lists.
 	known := o.known()
 	named := slices.Sorted(maps.Keys(o.named))
 	if err := o.expel(named); err != nil { // load balancers need not wait for the confirmations
@@ -250,6 +253,8 @@ func (o *lockOut) finish() (*KeyResult, error) {
 		}
 	}
 	result := o.judge(rings)
+	// The members that are not named are expelled only after confirm, because one that has missed
+	// the check may still show that it has the key.
 	var others []string
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		hasKey := name == o.agent.name || hasResponded(rings, name) || hasResponded(o.ready, name)
@@ -266,6 +271,8 @@ func (o *lockOut) finish() (*KeyResult, error) {
 		return nil, err
 	}
 	slices.Sort(excluded)
+	// Each excluded member appears in at most one of Messages, Left and Failed, so the first case
+	// that applies wins.
 	for _, name := range excluded {
 		switch status, isKnown := known[name]; {
 		case !isKnown:

@@ -74,6 +74,8 @@ func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
 	if err == nil {
 		return nil
 	}
+	// The command may still be queued when ctx ends. After this swap it can no longer begin, so the
+	// message is certainly not delivered unless it had begun.
 	hasBegun := decided.Swap(true)
 	switch {
 	case !hasBegun:
@@ -92,6 +94,10 @@ func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
 func notDelivered(err error) error { return &publicError{err, ErrNotDelivered} }
 
 // sendError returns the error of Send for that of its stream.
+//
+// A peer can send only a text as its error, so the texts in package app are part of the wire
+// format. Add a case only for an error that proves that the application did not get the message,
+// because callers send it again after ErrNotDelivered.
 func sendError(err error) error {
 	replied := func(text string) bool {
 		return errors.Is(err, swim.ErrRemote) && strings.HasSuffix(err.Error(), text)

@@ -148,7 +148,9 @@ type datagrams struct {
 	startedAt time.Time // updates since then count as missed
 	acks      []pendingAck
 	repairs   app.Repairs
-	leave     *pendingLeave // nil unless Leave waits for updates
+	// leave is nil unless Leave waits for updates. It is set only if there is a publisher, because
+	// sendDatagrams would otherwise never continue it.
+	leave *pendingLeave
 }
 
 // pendingLeave is a leave that starts when all updates are delivered, or at the deadline. Members

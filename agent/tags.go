@@ -33,11 +33,13 @@ type TagFilter interface {
 
 // tags keeps the tags that have been set, and the tags file.
 type tags struct {
-	protocol uint8                             // Serf's protocol version
-	file     file.Writer                       // Path is empty without a tags file
-	filter   TagFilter                         // nil: none
-	stored   atomic.Pointer[map[string]string] // before the filter; content of file
-	drains   map[string]string                 // see recordDrains
+	protocol uint8       // Serf's protocol version
+	file     file.Writer // Path is empty without a tags file
+	filter   TagFilter   // nil: none
+	// stored has the tags before the filter, which are the content of file. After open, only
+	// announce replaces them. The map is shared, and must not be modified.
+	stored atomic.Pointer[map[string]string]
+	drains map[string]string // see recordDrains
 }
 
 // open returns the tags to announce at the start.
@@ -73,6 +75,8 @@ func (t *tags) announce(l *loop, now time.Time, tok membership.Token, tags map[s
 		return membership.ErrTagsTooLong
 	}
 	if err := l.cluster.SetTags(now, tok, t.announced(tags)); err != nil {
+		// The filter has seen tags that were not accepted. TagFilter.Apply promises another call
+		// with the previous ones, so this call matters although its result is not used.
 		t.announced(*t.stored.Load())
 		return err
 	}
@@ -177,12 +181,15 @@ func (a *Agent) changeTags(ctx context.Context, byClient map[string]string, chan
 		if err := t.announce(l, now, tok, tags); err != nil {
 			return err
 		}
+		// The snapshot and the file are written from t.stored, so both follow announce.
 		a.recordDrains(byClient)
 		if t.file.Path != "" {
 			written <- t.file.Update()
 		}
 		return nil
 	}})
+	// written is empty without a tags file, after a rejected change, and if the caller has given up
+	// before the event loop got to the change.
 	select {
 	case w := <-written:
 		if writeErr := w.Wait(); err == nil && writeErr != nil {
