@@ -17,6 +17,11 @@ import (
 // follows it. Otherwise the remedy refers to the manual. See sim/real/doctor. A step that needs a
 // restart ends with a mark; see restart.go.
 func conclude(e *evidence) []Check {
+	// The steps run in the order of the output, but some also need earlier ones:
+	//
+	//   - address sets badAddress, for joinAddresses, peers, inbound and paths.
+	//   - nameConflicts sets nameTaken, for peers and inbound.
+	//   - peers, foreignGossip and reversePath read the findings that precede them.
 	c := &conclusion{evidence: e}
 	c.earlierFailures()
 	if e.local.running || (!e.local.unknown && !e.local.isStartJudged) {
@@ -101,6 +106,9 @@ type finding struct {
 }
 
 // addFindings adds one finding for each problem. total is the number of members that could have it.
+//
+// Findings are the same problem if their IDs and texts are equal, so a text that names its member
+// is never merged. The group gets the remedy of its first member. addFindings overwrites findings.
 func (c *conclusion) addFindings(findings []finding, total int) {
 	for len(findings) > 0 {
 		first := findings[0]
@@ -112,6 +120,8 @@ func (c *conclusion) addFindings(findings []finding, total int) {
 			same = append(same, f.peer)
 			return true
 		})
+		// A remedy that names the first member must not seem to be about that member alone. If all
+		// members have a problem that is not remote, addShared points to this host instead.
 		isSpecific := strings.Contains(first.remedy, first.addr.Addr().String()) || strings.Contains(first.remedy, " "+first.inRemedy())
 		if len(same) > 1 && isSpecific && (len(same) < total || first.remote) {
 			first.remedy = fmt.Sprintf("these steps use %s as an example; %s", first.inRemedy(), first.remedy)

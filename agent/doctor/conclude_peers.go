@@ -20,16 +20,23 @@ import (
 
 // peers judges each tested member, and reports the failed ones among the others.
 func (c *conclusion) peers() {
-	var absent, impaired []finding
+	var absent []finding   // of members that do not respond, or cannot exchange gossip
+	var impaired []finding // of members that respond
 	var healthy, unclear []*peer
+	// Silent members are reported after the loop, because those that have failed together share a
+	// finding. Untested members that have failed can belong to such a group.
 	silent := filter(c.untested, func(p *peer) bool { return p.isFailed() && c.isSilent(p) && !c.badAddress })
 	for _, p := range c.members {
 		switch {
+		// The first case that applies wins. A mismatch is a reply over TCP, so it stands even if
+		// the advertised address is bad.
 		case p.stream.mismatch():
 			absent = append(absent, c.mismatch(p))
 		case c.badAddress, p.hasOtherLabel():
 			// The finding about the address or the label explains the results of this member.
 		case !p.responds() && p.stream.unanswered() && c.local.isStarved():
+			// This process may have missed the replies, so this precedes the cases that blame
+			// silence.
 			unclear = append(unclear, p)
 		case c.isSilent(p):
 			silent = append(silent, p)
@@ -48,6 +55,8 @@ func (c *conclusion) peers() {
 	if len(healthy) > 0 {
 		c.ok("peer", "%d of %d tested members respond over UDP and TCP", len(healthy), len(c.members))
 	}
+	// outages reports the groups. Each of the remaining members is reported below: as absent if it
+	// was tested, and otherwise as failed.
 	single := c.outages(silent)
 	for _, p := range single {
 		if slices.Contains(c.members, p) {
@@ -61,6 +70,7 @@ func (c *conclusion) peers() {
 		c.addShared(failed, finding{id: "peer", result: Warn, text: "listed as failed, and not tested", remedy: "to test one: serf doctor NAME"}, 0)
 	}
 	c.privateMembers()
+	// This follows the findings above, because it adds one only if the member has none.
 	c.namedMember(healthy)
 	if untested := filter(healthy, func(p *peer) bool { return p.newFlow.sent == 0 }); len(untested) > 0 {
 		c.skip("udp", "%s: not tested whether a firewall allows only UDP replies", listMembers(untested))
@@ -343,9 +353,12 @@ func (c *conclusion) impairments(p *peer) (findings []finding) {
 // even if three quarters of the round trips fail.
 const pingsSure = 50
 
+// packetProblem returns the problem of the packets to p, or a finding without an ID. The first case
+// that applies wins.
 func (c *conclusion) packetProblem(p *peer) finding {
 	switch {
 	case p.small.blocked(p.source) && p.seenAs.IsValid() && c.local.lacksAddr(p.seenAs):
+		// This is the special case of the next one in which the cause is known.
 		return finding{id: "nat", text: fmt.Sprintf("replies to %v do not arrive, and a NAT device rewrites this host's address to %v", c.local.advertised, p.seenAs),
 			remedy: seeAddress}
 	case p.small.blocked(p.source):
@@ -354,6 +367,7 @@ func (c *conclusion) packetProblem(p *peer) finding {
 	case p.newFlow.blocked(p.small):
 		return repliesOnly("udp", "no response to pings from a new port", p.addr)
 	case p.small.acked+p.source.acked > 0, p.pingsSinceReply < pingsSure:
+		// UDP works, or loss may explain the silence. All later cases assume that it is blocked.
 		return finding{}
 	case sockerr.Prohibited(p.sendErr):
 		return finding{id: "udp", text: "this host's firewall blocks outgoing UDP packets to it", remedy: c.allowOut(p, udp)}
@@ -487,6 +501,8 @@ func (c *conclusion) fittingSizeOfAll() int {
 }
 
 // disagreement reports a member that responds, although one side does not count the other as alive.
+//
+// The first case that applies wins.
 func (c *conclusion) disagreement(p *peer) finding {
 	l := &c.local
 	entry, listed := p.view[l.name]
@@ -527,6 +543,7 @@ func (c *conclusion) mismatch(p *peer) finding {
 	f := finding{peer: p, id: "key"}
 	switch outcome := p.stream.best(); {
 	case outcome == diag.Encrypted && c.local.hasKey, outcome == diag.Unencrypted && !c.local.hasKey:
+		// These outcomes contradict this agent's own setting, so this precedes their usual cases.
 		f.id, f.text = "peer", "an agent replies, but did not receive the request as it was sent: a proxy in between may be adding data"
 		f.remedy = "use the agent's own address, or turn off the PROXY protocol (send-proxy) on the proxy"
 	case outcome == diag.LacksKey:
@@ -550,6 +567,8 @@ func (c *conclusion) mismatch(p *peer) finding {
 	default:
 		reply := fmt.Sprint(p.stream.err[outcome])
 		f.id, f.text, f.remedy = "peer", "replies with an error: "+quote(reply), "check that agent's log"
+		// HashiCorp Serf reports an unknown cipher only by this text. Link.checkCipher tests it
+		// too.
 		if strings.Contains(reply, "encryption version") {
 			f.id, f.remedy = "key", "if it is HashiCorp Serf, which has only one cipher, set encrypt_cipher to aes-gcm on this agent"+restartsHere
 		}

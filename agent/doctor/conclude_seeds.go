@@ -39,6 +39,8 @@ func (c *conclusion) joinAddresses() {
 		// A list for all hosts may contain this one.
 		isSuspect := own == len(c.seeds) || (s.isOwn() && s.isLoopbackName())
 		f := c.seedProblem(s, isSuspect && stranded && len(c.members)+len(c.untested) == 0)
+		// An address that does not work harms the agent only if it has no other way into the
+		// cluster.
 		if f.Result == Fail && !stranded {
 			f.Result = Warn
 		}
@@ -114,6 +116,10 @@ func (s seed) responds() bool {
 }
 
 // seedProblem returns the finding about a join address, or the zero value.
+//
+// needed reports that it is a fault if the address leads only to this agent. The first case that
+// applies wins: a skipped or slow lookup also has no addresses, and all that follows the case
+// without addresses needs one.
 func (c *conclusion) seedProblem(s seed, needed bool) seedFinding {
 	switch {
 	case s.skipped:
@@ -175,7 +181,8 @@ func (s seed) isThisHost() Check {
 	return check
 }
 
-// isLoopbackName reports whether s is a host name that should not lead to a loopback address.
+// isLoopbackName reports whether s is a host name that should not lead to a loopback address. s
+// must have an address.
 func (s seed) isLoopbackName() bool {
 	return s.addrs[0].IsLoopback() && !strings.HasPrefix(s.text, "file:") && !strings.Contains(s.text, s.addrs[0].String()) &&
 		!strings.Contains(s.text, "localhost")
@@ -215,6 +222,8 @@ func (c *conclusion) unusableSeed(s seed, p *peer) seedFinding {
 		f.text += fmt.Sprintf("; %d of the list's %d addresses were tested", len(s.peers), s.others)
 		f.remedy = "list only running hosts: a join tries only a random sample, and -retry-join draws a new one each time; " + f.remedy
 	}
+	// The findings of unreachable and mismatch are worded for members. Only that about a key keeps
+	// its ID for a join address.
 	if f.id != "key" {
 		f.id = "seeds"
 	}

@@ -40,7 +40,7 @@ type survey struct {
 	access  diag.Network // nil without an agent: connections are only opened
 	local   *local
 	started time.Time
-	running sync.WaitGroup // streams
+	running sync.WaitGroup // streams and lookups
 
 	mu       sync.Mutex // guards all below, and the targets
 	targets  []*target
@@ -70,6 +70,8 @@ func newSurvey(ctx context.Context, access diag.Network, l *local) *survey {
 const inspectedEntriesMax = 50_000
 
 // addMembers adds the members to test, and returns all that can be tested, and the rest of them.
+//
+// Call it before addSeeds, because it does not lock and assumes that all targets are members.
 func (s *survey) addMembers(members []*membership.Member, o Options, suspect netip.Addr) (all, untested []*peer) {
 	ordered := orderMembers(members, s.local.name, o.Member, suspect)
 	full, brief := o.Peers, 0
@@ -91,22 +93,31 @@ func (s *survey) addMembers(members []*membership.Member, o Options, suspect net
 // orderMembers returns the members that can be tested, by priority: the named one, those at the
 // suspect address, some failed ones, those that are alive, and the other failed ones.
 func orderMembers(members []*membership.Member, self, named string, suspect netip.Addr) []*membership.Member {
-	var groups [5][]*membership.Member
+	const (
+		isNamed = iota
+		atSuspect
+		firstFailed
+		alive
+		otherFailed
+		groupCount
+	)
+	var groups [groupCount][]*membership.Member
 	for _, i := range rand.Perm(len(members)) {
-		m, group := members[i], 4
+		m, group := members[i], otherFailed
+		// The first case that applies wins, so the named member is tested in any status.
 		switch {
 		case m.Name == self:
 			continue
 		case m.Name == named:
-			group = 0
+			group = isNamed
 		case m.Status != eventbus.StatusAlive && m.Status != eventbus.StatusFailed:
 			continue
-		case m.Addr.Addr() == suspect && len(groups[1]) == 0:
-			group = 1
+		case m.Addr.Addr() == suspect && len(groups[atSuspect]) == 0:
+			group = atSuspect
 		case m.Status == eventbus.StatusAlive:
-			group = 3
-		case len(groups[2]) < failedMax:
-			group = 2
+			group = alive
+		case len(groups[firstFailed]) < failedMax:
+			group = firstFailed
 		}
 		groups[group] = append(groups[group], m)
 	}
@@ -120,6 +131,7 @@ func (s *survey) run() {
 		tests, replies = tests/5, replies/3
 	}
 	ctx, cancel := context.WithDeadline(s.ctx, s.started.Add(tests+replies))
+	// cancel is deferred later, so it runs first and ends the streams that Wait waits for.
 	defer s.running.Wait()
 	defer cancel()
 	if s.access != nil {
@@ -162,7 +174,10 @@ type round struct {
 	now     time.Time
 	tick    int
 	sending bool // false while the last replies are awaited
-	pending bool // a test has not ended
+	// pending reports that a test has not ended. Each such test must set it in every round, even if
+	// it sends nothing, or the survey ends without its result. isDue and isStreamDue do that. Only
+	// step clears it.
+	pending bool
 	loss    bool // see seesLoss
 	quiet   int  // number of members with the full test whose hosts have sent nothing
 }
@@ -177,19 +192,21 @@ func (s *survey) step(r *round) (done bool) {
 			r.quiet++
 		}
 	}
+	anyPending := false
 	for _, t := range s.targets {
-		before := r.pending
-		r.pending = false
+		r.pending = false // so that it shows only the tests of t
 		r.testStreams(t)
 		if t.name != "" && !t.isOtherAgent() {
 			r.testPackets(t)
 		}
-		if r.pending && t.brief && r.now.Sub(s.started) >= briefTime && s.promoted < promotedMax {
+		hasMissedBriefTest := r.pending && t.brief && r.now.Sub(s.started) >= briefTime
+		if hasMissedBriefTest && s.promoted < promotedMax {
 			t.brief = false
 			s.promoted++
 		}
-		r.pending = r.pending || before
+		anyPending = anyPending || r.pending
 	}
+	r.pending = anyPending
 	r.testDetours()
 	return !r.pending && s.lookups == 0
 }

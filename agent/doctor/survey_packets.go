@@ -71,11 +71,16 @@ type packetTests struct {
 	// oversized are pings as long as the request to send back a packet of the greatest length.
 	oversized           series
 	flowThere, flowBack flowTest
-	rttMax              time.Duration
-	anySent, anyAcked   bool
+	// rttMax is the longest round trip of any acked packet, and anyAcked reports that there is one.
+	// onMessage sets both, except for acks that a stream has requested.
+	rttMax   time.Duration
+	anyAcked bool
+	// anySent reports that repeat has sent a packet without an error. peer.sendErr then stays nil.
+	anySent bool
 }
 
-// countPackets sets the tallies of the peer.
+// countPackets sets the tallies of the peer. It must be called only once, because it adds to rtts
+// and to the counts of pings.
 func (t *target) countPackets(now time.Time) {
 	t.small, t.source = t.smallPings.tally(now), t.sourcePings.tally(now)
 	t.newFlow, t.newFlowBack = t.flowThere.packets.tally(now), t.flowBack.packets.tally(now)
@@ -101,6 +106,10 @@ func (t *target) countPackets(now time.Time) {
 }
 
 // testPackets sends the next packet of each test of t that has no result yet.
+//
+// The tests build on each other. All that follow the small pings are compared with them, so they
+// begin only when one was acked. sourcePings are the exception: they look for the reason why none
+// was.
 func (r *round) testPackets(t *target) {
 	every, reached := r.ticksBetweenPackets(t), t.smallPings.acked()
 	small := t.smallPings.tally(r.now)
@@ -176,6 +185,8 @@ func (r *round) testSizes(t *target, tests *map[int]series, limit, every int, en
 	if try(limit, every) {
 		return true
 	}
+	// Shorter packets are sent only after three of the full length were lost. The sizes descend, so
+	// the first one that has arrived ends the search.
 	for _, size := range shorterSizes {
 		needsShorter := (*tests)[limit].tally(r.now).lost() >= 3 && !t.brief
 		if !needsShorter || (size < limit && try(size, 3)) {
@@ -200,7 +211,7 @@ func (r *round) testReturns(t *target, limit int) {
 		return
 	}
 	if !t.oversized.acked() {
-		limit -= header
+		limit -= header // the request must then fit into the length that is known to arrive
 	}
 	r.testSizes(t, &t.returns, limit, 1, r.relay)
 }
@@ -225,6 +236,7 @@ func (r *round) repeat(t *target, s *series, every int, encode encoder) {
 
 // isDue notes that a test is in progress, and reports whether its next packet must be sent.
 func (r *round) isDue(s series, every int) bool {
+	// A series that is full and has no ack stays pending, because late acks may still arrive.
 	r.pending = r.pending || len(s) < samplesMax || !s.acked()
 	return r.sending && len(s) < samplesMax && (len(s) == 0 || r.tick-s[len(s)-1].tick >= every)
 }
@@ -404,6 +416,8 @@ func (r *round) testNewFlowBack(t *target) {
 	sequence, p := r.expect(t)
 	p.viaStream = true
 	m := swim.Ping{Sequence: sequence, Node: []byte(t.name), Source: r.local.advertised, SourceNode: []byte(r.local.name)}
+	// The packet counts only once it is known to be sent. A request that fails must not look like a
+	// lost packet.
 	r.open(t, &t.flowRequest, streamInterval, diag.Ping(&m, diag.WantPacket, 0), func(reply diag.Reply) {
 		switch {
 		case p.acked, reply.Report != nil && reply.Report.Callback == diag.Sent:

@@ -44,18 +44,23 @@ func (r *round) testStreams(t *target) {
 	if t.brief || (t.name == "" && !r.local.quick) {
 		interval = slowStreamInterval
 	}
+	// An agent closes the stream of a ping for another name. A ping without a name shows whether
+	// such an agent has the address.
 	if t.stream.count[diag.Closed] > 0 && !t.stream.replied() && t.name != "" && !t.anyone.hasResult() {
 		r.open(t, &t.anyoneTest, interval, r.streamPing("", diag.NoRequest, 0), func(reply diag.Reply) { t.anyone.add(reply.Outcome, reply.Err) })
 	}
 	if t.inspect && (t.stream.replied() || t.anyone.replied()) && r.lacksView(t) {
 		r.open(t, &t.inspectTest, slowStreamInterval/2, swim.AppendState(nil, &swim.State{}), t.noteView)
 	}
+	// The remaining tests need an agent that replies. A member that refuses connections may be
+	// restarting, but one refusal is enough for a join address.
 	if !t.stream.replied() {
 		if !t.stream.hasResult() && (t.name != "" || t.stream.count[diag.Refused] == 0) {
 			r.open(t, &t.pingTest, interval, r.streamPing(t.name, diag.WantReport, 0), t.notePing(r.now))
 		}
 		return
 	}
+	// Only an agent that has reported its settings knows the request for a callback.
 	if t.settings != nil && !t.brief && !t.callback.hasResult() && r.expectsCallback(t) {
 		r.open(t, &t.callbackTest, streamInterval, r.streamPing(t.name, diag.WantCallback, 0), t.noteCallback)
 	}
@@ -146,6 +151,8 @@ func (t *target) notePing(sent time.Time) func(diag.Reply) {
 		}
 		if report := reply.Report; report != nil {
 			t.settings, t.seenAs, t.failuresSeen = &report.Settings, report.From, report.Failures
+			// The peer has read its clock between sent and now. Only the part outside that span
+			// proves an offset.
 			t.clockOffset = max(time.Until(report.Time), 0) + min(report.Time.Sub(sent), 0)
 		}
 	}
