@@ -32,6 +32,9 @@ const (
 )
 
 // entry is one state of a member with its encodings.
+//
+// Requests share an entry and its encodings are cached, so its fields must not change once the
+// history has published it.
 type entry struct {
 	member    *eventbus.Member
 	self      bool
@@ -42,7 +45,9 @@ type entry struct {
 
 	textOnce, labelsOnce sync.Once
 	text, labels         []byte
-	hash                 [16]byte // of the parts of text that are equal on all agents
+	// hash is that of the parts of text that are equal on all agents. json sets it, so call json
+	// before reading it.
+	hash [16]byte
 }
 
 // json returns the member as in /v1/members.
@@ -173,7 +178,7 @@ func newSelection(entries []*entry) selection {
 	return selection{entries, sync.OnceValue(func() string {
 		hash := sha256.New()
 		for _, e := range entries {
-			e.json()
+			e.json() // sets e.hash
 			hash.Write(e.hash[:])
 		}
 		return `"` + hex.EncodeToString(hash.Sum(nil)[:8]) + `"`
@@ -214,7 +219,7 @@ func (s *Server) selectMembers(ctx context.Context, f memberFilter) (snapshot, s
 		return now, selection{}, err
 	}
 	defer done()
-	now = s.history.compare()
+	now = s.history.compare() // the view may have changed during the wait
 	// An earlier request in the queue may have had the same filter.
 	result, ok := s.selections.get(now.Generation, f.key)
 	if !ok {

@@ -188,11 +188,13 @@ func (s *Server) awaitMembers(ctx context.Context, q listRequest) (snapshot, sel
 	defer release()
 	// Clients that were notified together would otherwise ask again together.
 	deadline := time.Now().Add(q.wait - rand.N(q.wait/16))
-	until := deadline // of the wait for another change
+	// until is when the list is returned unless it changes again. It is never after deadline.
+	until := deadline
+	// changed is since when the list differs from the client's, and zero while it does not.
 	changed := time.Time{}
-	last := ""
+	last := "" // the version of the previous round
 	for {
-		more := s.history.nextChange()
+		more := s.history.nextChange() // before the list, so that no change falls between the two
 		view, found, err := s.listMembers(ctx, q)
 		if err != nil {
 			return view, found, err
@@ -200,8 +202,10 @@ func (s *Server) awaitMembers(ctx context.Context, q listRequest) (snapshot, sel
 		now := time.Now()
 		switch version := found.etag(); {
 		case q.known.include(version):
+			// The list has not changed, or has changed back, so the client keeps waiting.
 			until, changed = deadline, time.Time{}
 		case version != last:
+			// Each change restarts settleTime, but constant changes must not hold the list back.
 			changed = cmp.Or(changed, now)
 			until = earliest(now.Add(settleTime), changed.Add(settleTimeMax), deadline)
 		}

@@ -79,7 +79,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
 		case <-r.Context().Done():
 			return r.Context().Err()
 		case <-timeout:
-			wait = 0
+			wait = 0 // look once more, and then respond even without an event
 		case <-more:
 		}
 	}
@@ -163,6 +163,9 @@ var noWait = func() <-chan struct{} {
 }()
 
 // follow sends the records after position until the client disconnects or the agent stops.
+//
+// position is the last record that the client was sent, or that match has skipped. shown is the
+// last status that it was sent, and is sent first.
 func (s *Server) follow(r *http.Request, out *eventWriter, match filter, position uint64, shown agentStatus) {
 	status, idle := time.NewTicker(statusInterval), time.NewTicker(keepAlive)
 	defer status.Stop()
@@ -177,6 +180,8 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 	}
 	send()
 	judged := shown.view.View // the latest view whose verdict the client has
+	// verdictDue is nil unless the view has changed since judged. It is not restarted by further
+	// changes, which would otherwise delay the verdict for as long as they continue.
 	var verdictDue <-chan time.Time
 	for out.err == nil {
 		records, more, complete := s.history.after(position)
@@ -189,7 +194,7 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 		last := position + uint64(len(records))
 		records, position = selectEvents(records, match, len(records), position)
 		if position < last {
-			more = noWait
+			more = noWait // batchBytesMax has left records, and more fires only for a new one
 		}
 		for i := 0; i < len(records) && out.err == nil; i++ {
 			out.message(s.history.index(records[i].number), records[i].json())
@@ -212,7 +217,10 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 			sendStatus()
 		case <-verdictDue:
 			verdictDue, judged = nil, s.cfg.Agent.View()
-			if v := s.cfg.Verdict(); v.Text != shown.verdict.Text || v.Result != shown.verdict.Result || !slices.Equal(v.Concerns, shown.verdict.Concerns) {
+			v := s.cfg.Verdict()
+			isShown := v.Text == shown.verdict.Text && v.Result == shown.verdict.Result &&
+				slices.Equal(v.Concerns, shown.verdict.Concerns)
+			if !isShown {
 				sendStatus()
 			}
 		case <-idle.C:
