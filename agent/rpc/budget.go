@@ -123,10 +123,15 @@ func (p *place) move() *place {
 
 // reserve waits until the request that is being read may have at least this size. Its unread part
 // stays in the socket meanwhile.
+//
+// It is called again as the request grows, and only within readPart, which has raised
+// c.pace.awaited. The request has at most one place; it keeps the old one until it has the new one.
 func (c *conn) reserve(bytes, values uint64) error {
 	b, cfg, cost := c.server.budget, &c.server.cfg, bytes+values*valueCostBytes
 	want, wait := b.large, 2*cfg.RequestTimeout
 	switch {
+	// The first case that applies wins. A client that has not logged in never gets a medium or
+	// large place, so it cannot keep the others waiting.
 	case values > requestValuesMax:
 		return fmt.Errorf("request with more than %d values is %w", requestValuesMax, ErrTooLarge)
 	case cost <= smallCostMax:
@@ -141,6 +146,8 @@ func (c *conn) reserve(bytes, values uint64) error {
 		return nil
 	}
 	if c.place.in != nil {
+		// Only half of the medium places may wait for a large one, so that the others keep serving
+		// medium requests.
 		select {
 		case b.growing <- struct{}{}:
 			defer func() { <-b.growing }()
@@ -175,6 +182,8 @@ func (c *conn) startTask(limit chan struct{}, f func()) error {
 	case <-c.ctx.Done():
 		return c.ctx.Err()
 	}
+	// The task takes the connection's own token or a shared one, whichever is free, and must return
+	// it to the same semaphore.
 	task := c.background.own
 	select {
 	case task <- struct{}{}:
@@ -185,6 +194,7 @@ func (c *conn) startTask(limit chan struct{}, f func()) error {
 	}
 	b, request := c.server.budget, c.place.move()
 	free, cost := request.release, int64(request.cost)
+	// If taskCostMax has room, the cost moves there, and the place is free for other clients.
 	if request.in == b.medium && addUpTo(&b.taskCost, cost, taskCostMax) {
 		request.release()
 		free = func() { b.taskCost.Add(-cost) }

@@ -56,10 +56,13 @@ type Client struct {
 	// writeLock holds a token while a request is written.
 	writeLock chan struct{}
 
-	mu    sync.Mutex
-	seq   uint64
+	// mu guards the fields below. It may be locked while writeLock is held, but not the reverse.
+	mu  sync.Mutex
+	seq uint64 // of the latest request; the first is 1, so that 0 can mean none
+	// calls has the requests whose reply or records may still arrive, even if no caller waits. A
+	// header does not say whether a body follows, so only its call lets read find the next header.
 	calls map[uint64]*call
-	lost  bool
+	lost  bool // read has ended, and is about to close done
 }
 
 // call is a request that waits for its reply or has a subscription.
@@ -334,7 +337,7 @@ func (c *Client) send(ctx context.Context, q request, pending *call) error {
 	seq, ok := c.register(pending)
 	if !ok {
 		<-c.writeLock
-		<-c.done
+		<-c.done // closed reads tlsAlert, which is valid only then
 		return c.closed()
 	}
 	b := appendMessage(make([]byte, 0, 64+len(q.body)), requestHeader{Command: q.command, Seq: seq, Force: q.force})
@@ -425,7 +428,11 @@ func (c *Client) take(h replyHeader) *call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	pending := c.calls[h.Seq]
-	if pending != nil && (pending.records == nil || (!pending.replied && h.Error != "")) {
+	if pending == nil {
+		return nil
+	}
+	isRejected := !pending.replied && h.Error != "" // an error in a later record does not end it
+	if pending.records == nil || isRejected {
 		delete(c.calls, h.Seq)
 		delete(c.calls, pending.ends)
 	}

@@ -38,15 +38,15 @@ type conn struct {
 	cancel          context.CancelFunc // shared
 	inputEnded      chan struct{}      // shared; closed after the last request was read
 	unauthenticated atomic.Bool        // shared; not logged in yet
-	handshakeDone   bool
-	authed          bool
-	grant           control.Grant // that of clients without a token until auth
-	reporter        *process      // the client; nil until its first report-render
-	buf             []byte        // of the request being read
-	values          uint64        // number of values in its header
-	place           place         // its share of the budget
-	left            func()        // set when a leave was carried out
-	closed          chan struct{} // shared; closed when left has returned, too
+	handshakeDone   bool               // never cleared; call checkLogin after setting it
+	authed          bool               // never cleared; call checkLogin after setting it
+	grant           control.Grant      // that of clients without a token until auth
+	reporter        *process           // the client; nil until its first report-render
+	buf             []byte             // of the request being read
+	values          uint64             // number of values in its header
+	place           place              // its share of the budget
+	left            func()             // set when a leave was carried out
+	closed          chan struct{}      // shared; closed when left has returned, too
 	background      backgroundRequests
 	subscriptions   subscriptions
 	openQueries     openQueries // shared
@@ -74,6 +74,9 @@ func (c *conn) serve() {
 	for err == nil {
 		err = c.serveOne()
 	}
+	// The order is the rule. A client may close its sending half and wait for its replies, so
+	// awaitReplies precedes cancel and Close. inputEnded is closed first, because a request that
+	// waits for a value may end only then.
 	close(c.inputEnded)
 	c.endRequest()
 	c.awaitReplies(err)
@@ -113,6 +116,7 @@ func (c *conn) serveOne() error {
 		return c.readError(err)
 	}
 	if !c.unauthenticated.Load() {
+		// Before the login, the deadline of serve must stay, or each request would extend it.
 		_ = c.net.SetReadDeadline(time.Now().Add(c.server.cfg.RequestTimeout))
 		defer func() { _ = c.net.SetReadDeadline(time.Time{}) }()
 	}
@@ -126,6 +130,8 @@ func (c *conn) serveOne() error {
 	c.server.commands.Add(1)
 	cmd, known := commands[h.Command]
 	switch {
+	// The first case that applies wins, so a client that must authenticate is asked for that even
+	// if its command is unknown.
 	case !c.handshakeDone && h.Command != "handshake":
 		return c.refuse(h.Seq, textHandshakeRequired)
 	case c.needsAuth() && !cmd.beforeAuth:
@@ -137,6 +143,8 @@ func (c *conn) serveOne() error {
 	if err != nil {
 		return err
 	}
+	// This follows readBody, because the connection continues, and the body would otherwise be read
+	// as the next request.
 	if !c.allows(cmd.op) {
 		return c.forbid(h, cmd)
 	}
@@ -150,6 +158,9 @@ func (c *conn) run(cmd command, h requestHeader, body []byte) error {
 	if !c.unauthenticated.Load() {
 		_ = c.net.SetReadDeadline(time.Time{})
 	}
+	// The goroutine has c.in until watched is closed, so no command may read from the connection.
+	// It ends with the first byte of the next request, or with an error of the read. If the
+	// connection must end, the switch below provokes that error.
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)

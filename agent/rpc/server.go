@@ -110,8 +110,8 @@ type Server struct {
 
 	seesUsers atomic.Bool // the kernel reveals the users of local TCP clients
 
-	mu        sync.Mutex
-	closed    bool
+	mu        sync.Mutex // guards the fields below
+	closed    bool       // set by Close, after which nothing is added to running
 	listeners map[net.Listener]struct{}
 	conns     map[*conn]struct{}
 	accepted  uint64
@@ -245,6 +245,7 @@ func (s *Server) admit(nc net.Conn) {
 	s.running.Add(1)
 	go func() {
 		c.serve()
+		// forget precedes left, which may call Close. That would otherwise wait for this goroutine.
 		s.forget(c)
 		defer close(c.closed)
 		if c.left != nil {
@@ -289,7 +290,8 @@ func (s *Server) mayConnect(remote net.Addr) bool {
 	return p.known && slices.Contains(s.cfg.UIDs, p.uid)
 }
 
-// evict closes the oldest unauthenticated connection and reports whether there was one.
+// evict closes the oldest unauthenticated connection and reports whether there was one. The caller
+// holds s.mu.
 func (s *Server) evict() bool {
 	var oldest *conn
 	for c := range s.conns {
@@ -304,7 +306,7 @@ func (s *Server) evict() bool {
 	s.counters.evicted.Add(1)
 	oldest.cancel()
 	abort(oldest.net)
-	delete(s.conns, oldest)
+	delete(s.conns, oldest) // makes room now; its goroutine still calls forget
 	return true
 }
 

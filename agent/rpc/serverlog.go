@@ -54,6 +54,9 @@ func (c *conn) readError(err error) error {
 
 // logClose logs and counts why a connection ends, unless the end is normal. Clients can cause these
 // lines, so they are rate-limited.
+//
+// An error can match several cases, and the first one wins. A headerError can wrap any error of a
+// read, and a tlsError can wrap a net.Error, so the general cases come last.
 func (c *conn) logClose(err error) {
 	var header headerError
 	var network net.Error
