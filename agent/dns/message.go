@@ -51,6 +51,8 @@ func parse(b []byte) (r request, ok bool) {
 		r.failure = dnsmessage.RCodeNotImplemented
 		return r, true
 	}
+	// From here on, an early return rejects the request as malformed unless it sets another code.
+	// Only a request that was read to its end gets RCodeSuccess.
 	r.failure = dnsmessage.RCodeFormatError
 	if questions := binary.BigEndian.Uint16(b[4:]); questions != 1 {
 		return r, true
@@ -130,6 +132,8 @@ func (z *zone) respond(r request, size int) []byte {
 		}
 	}
 	if complete {
+		// A failed add ends the message. No answer has both authorities and related records, so
+		// nothing follows an SOA record that does not fit.
 		_ = w.builder.StartAuthorities()
 		w.addAll(authorities)
 		_ = w.builder.StartAdditionals()

@@ -96,9 +96,12 @@ type Server struct {
 	close  context.CancelFunc
 	seed   maphash.Seed // of indexOf
 
-	mu       sync.Mutex
-	serial   uint32 // of the zone: the time of its last change
-	index    *index // nil if the next request must build it
+	// mu guards the three fields below.
+	mu     sync.Mutex
+	serial uint32 // of the zone: the time of its last change; it grows with each new index
+	// index is nil if the next request must build it. Requests read it without mu, so it must not
+	// be modified after zone has returned it.
+	index    *index
 	restarts restarts
 
 	queries, malformed, rateLimited, partial atomic.Uint64
@@ -194,7 +197,9 @@ func (s *Server) zone() *zone {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	view, now := s.cfg.RatedView(), time.Now()
-	s.observe(now, view)
+	s.observe(now, view) // can clear s.index, and gives addTo its view
+	// isDue comes first, because only it accepts a nil index. A doubt can begin or end without a
+	// new generation, and decides between SERVFAIL and an answer, so it always causes a new index.
 	if s.index.isDue(now, view.Generation) || (s.index.missing == nil) != (view.Quality == agent.ViewJoined) {
 		s.index = indexOf(view, s.seed)
 		s.restarts.addTo(s.index)

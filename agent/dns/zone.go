@@ -34,7 +34,9 @@ type zone struct {
 	ttl    uint32 // in seconds
 	serial uint32
 	local  *eventbus.Member
-	room   int // bytes for the records of an answer
+	// room is the number of bytes for the records of an answer. It is 0 except in the copy of the
+	// zone that respond makes for one request.
+	room int
 	// onPartial, if set, is called for an answer that lacks members and is not marked as truncated.
 	onPartial func()
 	*index
@@ -65,6 +67,9 @@ func (z *zone) answer(q dnsmessage.Question, rest string) answer {
 	if rest == "" {
 		return z.apex(q)
 	}
+	// A name with _tcp or _udp is first read as that of a service. If there is no such service, the
+	// switch below may still find a member or a tag, unless the name begins with the protocol, or
+	// with one label _SERVICE and the protocol.
 	if owner, base, ok := cutProtocol(rest); ok {
 		var a answer
 		service, isService := strings.CutPrefix(owner, "_")
@@ -165,6 +170,9 @@ func (z *zone) group(q dnsmessage.Question, members set) answer {
 
 // isDoubtful reports whether the answer a may be wrong because members are missing from the view.
 // Resolvers keep their data or ask another agent after an error, but not after an empty answer.
+//
+// The first case that applies wins. A nonempty answer is doubtful only if a missing member would
+// have added a record, and this agent is not in the group.
 func (z *zone) isDoubtful(q dnsmessage.Question, rest string, a answer) bool {
 	switch {
 	case z.missing == nil:

@@ -54,17 +54,24 @@ type Calls struct {
 
 	messagesDropped, statesDropped atomic.Uint64
 
+	// mu guards the fields below. It is never held during a call of the application.
 	mu        sync.Mutex
 	queue     []call
 	bytes     int           // of all calls in queue
 	bulk      []series      // take turns with the calls in queue, so that they do not delay joins
 	bulkCalls int           // number of calls in bulk
 	bulkCall  time.Duration // smoothed duration of one of them
-	turn      time.Time     // since then, only calls from bulk were made
-	isBulk    bool          // of the latest call
-	since     time.Time     // start of the running call, or zero
-	idle      chan struct{} // closed when the goroutine ends; nil if there is none
-	closed    bool
+
+	// Only next sets the following three fields.
+	turn   time.Time // since then, only calls from bulk were made
+	isBulk bool      // the latest call was from bulk
+	since  time.Time // start of the running call; zero while no goroutine makes calls
+
+	// idle is closed when the goroutine ends, and nil if there is none. next clears it under the
+	// same lock under which it finds both queues empty, so that no call is left without a
+	// goroutine.
+	idle   chan struct{}
+	closed bool
 }
 
 // call is a call of the application.
@@ -158,6 +165,7 @@ func (p *Calls) run(idle chan struct{}) {
 func (p *Calls) next() (c call, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// isBulk and since still describe the call that has just ended.
 	if p.isBulk && !p.since.IsZero() {
 		p.bulkCall += (time.Since(p.since) - p.bulkCall) / 8
 	}
@@ -166,6 +174,8 @@ func (p *Calls) next() (c call, ok bool) {
 		return c, false
 	}
 	p.since = time.Now()
+	// After each call from queue, bulk gets a new turn of bulkTurn. It continues beyond that only
+	// while queue is empty.
 	if !p.isBulk {
 		p.turn = p.since
 	}
@@ -182,7 +192,7 @@ func (p *Calls) next() (c call, ok bool) {
 
 // nextBulk removes the next call of the first series. The caller holds p.mu.
 func (p *Calls) nextBulk() call {
-	s := p.bulk[0]
+	s := p.bulk[0] // a copy, so that the call gets the index from before the increment
 	p.bulkCalls--
 	p.bulk[0].next++
 	if p.bulk[0].next == s.n {

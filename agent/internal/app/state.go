@@ -51,11 +51,14 @@ type SharedState struct {
 	// remains for the transfer.
 	timeout time.Duration
 
+	// mu guards the fields below. It is locked before Calls.mu.
 	mu          sync.Mutex
 	queued      map[bool]*localCall // calls that have not started, by their argument
 	requestedAt time.Time           // of the last push/pull with the state that this agent started
-	sent        uint64              // hash of the last large state that was sent
-	merged      map[string]uint64   // hash of the last large state of each member that was merged
+	// sent is the hash of the local state at the last push/pull that called for it. It is 0 if that
+	// state was small or not available.
+	sent   uint64
+	merged map[string]uint64 // hash of the last large state of each member that was merged
 
 	wanted map[netip.AddrPort]bool // peers whose next push/pull has the state in any case
 }
@@ -170,6 +173,8 @@ func (s *SharedState) Request(ctx context.Context, r *swim.State, view *membersh
 	}
 	local := s.local(ctx, r.Join)
 	s.mu.Lock()
+	// A large state is omitted if it was in the last push/pull, or equals one that a peer has sent.
+	// This precedes the update of s.sent, or the state would never be included.
 	if !r.Join && local.Sum != 0 && (local.Sum == s.sent || slices.Contains(slices.Collect(maps.Values(s.merged)), local.Sum)) {
 		local.State = nil
 	}
@@ -191,6 +196,8 @@ func (s *SharedState) WantFrom(peer netip.AddrPort) {
 	s.wanted[netaddr.Unmap(peer)] = true
 }
 
+// isDue reports whether a push/pull with peer gets the state. It also uses up the wish of WantFrom,
+// and starts the next stateInterval if it returns true, so call it once for each push/pull.
 func (s *SharedState) isDue(join bool, peer netip.AddrPort) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -235,6 +242,7 @@ func (o *MergeCall) end(err error) {
 func (s *SharedState) Merge(peer *membership.ApplicationState, known bool) *MergeCall {
 	o := &MergeCall{started: make(chan struct{}), done: make(chan struct{})}
 	if s.admits && !known {
+		// Only a join that has dialled this peer needs to learn of the rejection.
 		if !peer.Target.Addr.IsValid() {
 			return nil
 		}
@@ -279,7 +287,7 @@ func (s *SharedState) Await(ctx context.Context, m *MergeCall) error {
 	for {
 		select {
 		case <-started:
-			started, timeout = nil, nil
+			started, timeout = nil, nil // the call has begun, and may take as long as it needs
 		case <-m.done:
 			return m.err
 		case <-timeout:

@@ -43,7 +43,7 @@ type Report struct {
 func Ping(m *swim.Ping, r Request, size int) []byte {
 	b := swim.AppendPing(nil, m)
 	if r != NoRequest {
-		b[1]++ // number of fields
+		b[1]++ // number of fields; b[0] is the type, and a map of up to 15 has a header of one byte
 		b = msgpack.AppendUint(msgpack.AppendRawString(b, requestField), uint64(r))
 	}
 	const overhead = 1 + len("Padding") + 3
@@ -78,6 +78,10 @@ func DecodeRequest(message []byte) (r Request) {
 }
 
 // reportFields are the fields of an encoded Report. Times are in nanoseconds.
+//
+// Ack takes the names of its numbers from the beginning of this list, by position, and writes From
+// and Callback itself. A new number therefore goes before From, at the same position in both lists,
+// and needs a case in decodeReport.
 var reportFields = []string{
 	"ProbeInterval", "ProbeTimeout", "RestartGrace", "ToleratedPause", "SuspicionMult", "PacketBytes", "Time", "Failures",
 	"From", "Callback",
@@ -86,6 +90,7 @@ var reportFields = []string{
 // Ack returns the reply to the ping with this sequence number.
 func (r *Report) Ack(sequence uint32) []byte {
 	b := msgpack.AppendMap(nil, len(reportFields))
+	// These are in the order of reportFields.
 	numbers := []int64{
 		int64(r.ProbeInterval), int64(r.ProbeTimeout), int64(r.RestartGrace), int64(r.ToleratedPause),
 		int64(r.SuspicionMult), int64(r.PacketBytes), r.Time.UnixNano(), int64(r.Failures),

@@ -70,6 +70,8 @@ func (i *Incidents) NoteStart(began time.Time, log *journal.Journal) {
 	defer i.mu.Unlock()
 	i.began = began
 	for _, line := range log.Tail() {
+		// A line has no field that marks it as the result of a check. The prefix must match the
+		// lines of cmd/internal/daemon/check/monitor.go.
 		if line.Level >= journal.Warn && !line.At.Before(began) && !strings.HasPrefix(line.Body(), "Check '") {
 			i.startWarnings = append(i.startWarnings, line)
 		}
@@ -96,6 +98,8 @@ func (i *Incidents) NoteJoin(failures []error) {
 func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	// The loop builds the entry anew, so that a tag that is gone loses its time, and one that
+	// remains keeps it.
 	old := i.serviceTags[m.Name]
 	delete(i.serviceTags, m.Name)
 	if change != eventbus.MemberJoin && change != eventbus.MemberUpdate {

@@ -34,6 +34,9 @@ const (
 // an address from a lookup. Hosts get addresses of former members within minutes. Such an address
 // is therefore passed only if no member was alive at it then, and only until the next lookup ends,
 // with whatever result, or for answerAgeMax.
+//
+// Only the goroutine of Run uses the fields that change, here and in each seed. A lookup passes its
+// results through answers.
 type Seeds struct {
 	joiner  *Joiner
 	replace func(fixed, found []membership.JoinTarget)
@@ -42,10 +45,12 @@ type Seeds struct {
 	sent    []membership.JoinTarget // last addresses passed to the state machine
 	answers chan seedAnswer
 
-	alive      []*membership.Member // at the last round
-	joinedAt   time.Time
+	alive    []*membership.Member // at the last round
+	joinedAt time.Time            // when Run has started
+	// departedAt is the time of the last round that lacked a member of the round before, or zero.
 	departedAt time.Time
-	backoff    time.Duration // last interval between rounds
+	// backoff is the last interval between rounds. It starts again when the agent is left alone.
+	backoff time.Duration
 }
 
 // seed is a host name or a list.
@@ -54,10 +59,11 @@ type seed struct {
 	host joinAddr
 
 	startedAt time.Time // of the last lookup
-	running   bool
-	failed    bool
-	missing   []membership.JoinTarget // addresses in the answer without an alive member
-	expires   time.Time               // of missing
+	// running is set from startRound until the answer with done. It prevents a second lookup.
+	running bool
+	failed  bool                    // the latest answer reports that the seed could not be read
+	missing []membership.JoinTarget // addresses in the answer without an alive member
+	expires time.Time               // of missing
 }
 
 // seedAnswer is what a lookup has found so far.
@@ -177,6 +183,7 @@ func (s *Seeds) lookUp(ctx context.Context, seed *seed) {
 			if seed.list != nil && ctx.Err() == nil {
 				seed.list.logEntryError(s.joiner.log, r.err)
 			}
+			// Concat makes a new list, because Run keeps the one that was reported before.
 			result.missing = slices.Concat(result.missing, slices.DeleteFunc(r.targets, isKnown))
 		}
 		result.missing = result.missing[:min(len(result.missing), limit)]

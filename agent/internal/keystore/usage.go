@@ -50,14 +50,19 @@ type keyUsage struct {
 	log     *journal.Journal
 	limited bool // the cipher has a limit of messages per key
 
-	count   atomic.Uint64 // messages encrypted with the primary key
-	saveAt  atomic.Uint64 // the count at which the file is written next
+	count atomic.Uint64 // messages encrypted with the primary key
+	// saveAt is the count at which the file is written next. save keeps it half a reserve below the
+	// count in the file, so that the disk has time. add compares it for equality, so that only one
+	// goroutine saves; it must therefore be above count while messages are encrypted.
+	saveAt  atomic.Uint64
 	members atomic.Uint64 // number of members that encrypt with the key; 0 counts as 1
 	warned  atomic.Bool   // the warning about the primary key was logged
 
-	mu     sync.Mutex
-	key    string            // fingerprint of the primary key; empty without one
-	counts map[string]uint64 // by fingerprint, as in the file
+	mu  sync.Mutex
+	key string // fingerprint of the primary key; empty without one
+	// counts has the content of the file, by fingerprint. With a file, the entry of key includes
+	// the reserve, and count has the true number.
+	counts map[string]uint64
 }
 
 // keyUsagePath returns the path of the file next to the keyring file or snapshot, or "".
@@ -146,9 +151,9 @@ func (u *keyUsage) setPrimary(ring *envelope.Keyring) {
 		return
 	}
 	if u.key != "" {
-		u.counts[u.key] = u.count.Load()
+		u.counts[u.key] = u.count.Load() // the old primary key no longer needs a reserve
 	}
-	u.dropRemoved(ring)
+	u.dropRemoved(ring) // while u.key is still the old key, whose count it keeps
 	u.key = key
 	u.count.Store(u.counts[key])
 	u.warned.Store(false)

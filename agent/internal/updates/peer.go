@@ -119,12 +119,16 @@ func (p *peer) onLoss(now time.Duration) {
 }
 
 // onAck applies any ack, also a late one.
+//
+// It reads the role and the flight from before the ack, so the Sender must change them afterwards.
 func (p *peer) onAck(now time.Duration, a *ack) {
 	if sample := min(now-a.sentAt, rttMax); p.rtt == 0 {
 		p.rtt = sample
 	} else {
 		p.rtt += (sample - p.rtt) / 4
 	}
+	// Only progress ends the wait of a receiver. One whose application is hung still acks, and must
+	// count as stalled.
 	if p.role != roleReceiver || a.next > p.flight.from {
 		p.waitingSince = never
 	}

@@ -57,12 +57,14 @@ type Store struct {
 	hadFile  bool
 	openedAt time.Time
 	scripts  atomic.Pointer[runlink.ValueScripts]
-	state    atomic.Pointer[state]
+	state    atomic.Pointer[state] // after Open, only Publish replaces it
 
 	following sync.Once
 	readyBy   atomic.Pointer[time.Time] // when reads stop waiting for usable; nil until follow
-	usable    latch                     // reads and handlers may use the table
-	current   latch                     // Replica.IsCurrent has been true
+	// usable is set when reads and handlers may use the table: with current, or earlier by use, as
+	// for an agent that is alone or has only its file. Neither latch is ever cleared.
+	usable  latch
+	current latch // Replica.IsCurrent has been true
 
 	refreshes     rounds[error]
 	confirmations rounds[valuetable.Result]
@@ -123,6 +125,8 @@ func (s *Store) Publish(r *valuetable.Replica) {
 		return
 	}
 	if r.Replaced != old.Replaced {
+		// This precedes the new state, so that no write replaces the file without first trying to
+		// set the old table aside.
 		s.disk.keep(*r.Replaced)
 		s.cfg.Log.Printf(journal.Warn, component, "Replacing the values of this host, "+
 			"because they come from a cluster with another key; run serf doctor")
@@ -133,19 +137,22 @@ func (s *Store) Publish(r *valuetable.Replica) {
 	}
 	isNew := r.Sum != old.Sum
 	if isNew {
+		// The state is stored first, because the disk and the readers that wake up load it.
 		s.state.Store(newState(r))
 		s.disk.save()
 		close(old.replaced)
 		s.record(valuetable.Difference(old.Table, r.Table))
 	} else {
+		// The values are the same, so waiting readers keep their channel.
 		s.state.Store(&state{Replica: r, values: old.values, replaced: old.replaced})
 	}
+	// The latches are set after the state, because the readers that they wake load it.
 	if r.IsCurrent {
 		s.current.set()
 		s.usable.set()
 	}
 	if isNew || (r.IsCurrent && !old.IsCurrent) {
-		go s.applyScripts()
+		go s.applyScripts() // outside the event loop
 	}
 }
 
