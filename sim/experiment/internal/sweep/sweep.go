@@ -24,6 +24,10 @@ import (
 // Parse guarantees that a Sweep has either a scenario or a study, that all values are valid,
 // and that no list contains a value twice. Fields without a meaning for studies are empty in a
 // study.
+//
+// The JSON form is the first line of the results, which Done compares byte by byte. A change of the
+// order or the JSON names of the fields therefore keeps existing sweeps from being resumed. For the
+// same reason, a new field needs omitempty.
 type Sweep struct {
 	Scenario string `json:"scenario,omitempty"`
 	Study    string `json:"study,omitempty"`
@@ -32,6 +36,8 @@ type Sweep struct {
 	Runs int  `json:"runs,omitempty"`
 	Full bool `json:"full,omitempty"`
 
+	// Each of Scenarios.Parameters needs a field here whose JSON name is the parameter's name. axes
+	// finds the field by reflection.
 	Nodes       values `json:"nodes,omitempty"`
 	Profile     values `json:"profile,omitempty"`
 	Loss        values `json:"loss,omitempty"`
