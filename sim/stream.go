@@ -32,6 +32,8 @@ func (h *host) pack(e *swim.Effect, initiator bool) letter {
 	w := h.world
 	message := l.body
 	l.eventClock, l.after1970 = h.seen.clocks.Event, h.now().Add(h.stepped).UnixMilli() > 0
+	// Hosts that share their member lists get the size from a cache, so that the state is encoded
+	// only if the meter samples it. The size must equal that of the encoding below.
 	if d := w.record.digests; l.state != nil && d != nil && w.options.Direct {
 		w.scratch = swim.AppendStateHead(w.scratch[:0], l.state)
 		size := len(w.scratch) + d.of(l.state.Members).bytes + len(l.state.User)
@@ -116,16 +118,28 @@ func (c caller) onTimeout(f func()) {
 }
 
 // dial opens a stream and delivers the request.
+//
+// The caller gets one result: the first reply or failure, or else the timeout. A step that returns
+// without scheduling anything therefore leaves the stream to time out.
+//
+// The order and the number of the draws from w.dice are part of the run. If a draw moves across a
+// return, each seed gives a different run from then on.
 func (h *host) dial(e *swim.Effect) {
-	w, from := h.world, caller{h, h.lives, e.Exchange, h.world.clock.now, h.timeoutOf(e)}
+	w := h.world
+	from := caller{h, h.lives, e.Exchange, w.clock.now, h.timeoutOf(e)}
 	h.dialled[e.Exchange] = from.opened
+	// late is the error of the timeout. It changes when the peer accepts the stream, because the
+	// member tells a failed connection from a missing reply.
 	late := errTimeout
 	from.onTimeout(func() { from.fail(late) })
 	i := w.hostAt(e.To)
 	if i < 0 {
 		return
 	}
-	to, f := &w.hosts[i], w.Network.draw(&w.dice, h.index, i)
+	to := &w.hosts[i]
+	f := w.Network.draw(&w.dice, h.index, i)
+	// This precedes the test of the path, because a firewall refuses a stream even if its rule also
+	// cuts the link.
 	if w.Network.rejects(h.index, i) {
 		w.counts.Refused++
 		w.At(2*f.delay, func() { from.fail(errRefused) })
@@ -134,10 +148,14 @@ func (h *host) dial(e *swim.Effect) {
 	if !w.Network.connects(h.index, i) || to.off() {
 		return
 	}
+	// e is valid only during this call, so the functions below use these copies.
 	l := h.pack(e, true)
 	wantReply := e.WantReply
-	connecting, sending := w.Network.connecting(&w.dice, h.index, i), l.queued+w.Network.sending(&w.dice, h.index, i)
+	connecting := w.Network.connecting(&w.dice, h.index, i)
+	sending := l.queued + w.Network.sending(&w.dice, h.index, i)
 	w.At(2*f.delay+connecting, func() {
+		// The handshake ends. The first two cases must precede !to.up, which also holds for a host
+		// without power and for one whose address a second cluster has.
 		switch {
 		case to.off():
 			return
@@ -157,27 +175,35 @@ func (h *host) dial(e *swim.Effect) {
 			w.At(f.delay, func() { from.fail(errReset) })
 			return
 		}
-		late, l.opened = errSilent, w.clock.now
+		late = errSilent
+		l.opened = w.clock.now
 		life := to.lives
-		request := func() {
-			w.throttleStream(h.index, i, l.bytes, from, func(whole bool) {
-				switch {
-				case !to.up || to.lives != life:
-					if !to.off() {
-						w.At(f.delay, func() { from.fail(errReset) })
-					}
-				case whole:
-					to.request(from, l, wantReply, f.delay)
-				default:
-					to.open.release(h.index)
-				}
-			})
-		}
+		request := func() { to.transfer(life, from, l, wantReply, f.delay) }
 		if sending == 0 { // the request arrives with the last segment of the handshake
 			request()
 			return
 		}
 		w.At(sending, request)
+	})
+}
+
+// transfer passes the request over a stream that h has admitted in its run life.
+//
+// Each admitted stream must be released from h.open exactly once: here if the caller has given up,
+// in request if the inbox is full, in accept if h lacks the key, and otherwise in over.
+func (h *host) transfer(life int, from caller, l letter, wantReply bool, delay time.Duration) {
+	h.world.throttleStream(from.host.index, h.index, l.bytes, from, func(whole bool) {
+		switch {
+		case !h.up || h.lives != life:
+			// The crash has emptied h.open, so there is nothing to release.
+			if !h.off() {
+				h.world.At(delay, func() { from.fail(errReset) })
+			}
+		case whole:
+			h.request(from, l, wantReply, delay)
+		default:
+			h.open.release(from.host.index)
+		}
 	})
 }
 
@@ -213,6 +239,7 @@ func (c caller) finish(input func(now time.Time)) {
 		return
 	}
 	h.turn(func() {
+		// A busy host queues this function, and another result may end the exchange first.
 		if !c.isWaiting() {
 			return
 		}
@@ -250,7 +277,8 @@ func (h *host) serve(from caller, l letter) {
 }
 
 // receiveState passes the state of a push/pull to the member. opened is when the host has dialled
-// or accepted the stream.
+// or accepted the stream. The caller must drain afterwards, so that the checkers see SawSync before
+// the events of that state.
 func (h *host) receiveState(from int, x swim.Exchange, l letter, opened int64) {
 	s := l.state
 	h.world.because(Cause{Kind: CausePushPull, From: from})
@@ -286,6 +314,7 @@ func (h *host) floorOf(peer int, x swim.Exchange, l letter) uint64 {
 	isCommand := !x.IsAccepted() && l.state.Join && slices.Contains(h.seen.joining, peer)
 	wasFound := !h.startup().RetryJoin && !isCommand
 	hasJustStarted := time.Duration(h.world.clock.now-h.born) < h.world.Config().EventHold
+	// The bytes are the MessagePack key "Payload", which shows that the state has a stored event.
 	hasTime := l.after1970 && bytes.Contains(l.state.User, []byte("\xa7Payload"))
 	if !wasFound || hasJustStarted || hasTime {
 		return l.eventClock
