@@ -25,16 +25,19 @@ type userDigest struct {
 
 // digests caches the hashes of member lists, since many hosts share the same list.
 type digests struct {
-	list    [digestsMax]digest
-	turn    int
-	users   [digestsMax]userDigest
+	list [digestsMax]digest
+	// turn is the index in list that the next new digest replaces.
+	turn  int
+	users [digestsMax]userDigest
+	// next is the index in users that the next new digest replaces.
 	next    int
 	members []memberDigest // by the last two bytes of the address
 	expect  int            // index at which the search for the next member starts
 	scratch []byte
 }
 
-// of returns the digest of a list. It depends only on the list's content.
+// of returns the digest of a list. It depends only on the list's content. The result points into
+// the cache, so read it before the next call.
 func (d *digests) of(members []swim.MemberState) *digest {
 	for i := range d.list {
 		if known := &d.list[i]; sameMembers(known.members, members) {
@@ -90,7 +93,8 @@ func (d *digests) member(m *swim.MemberState) *memberDigest {
 	return known
 }
 
-// ofUser returns the hash of a user state.
+// ofUser returns the hash of a user state. It recognises a state by its address, so the bytes must
+// never change.
 func (d *digests) ofUser(user []byte) mixer {
 	for i := range d.users {
 		if known := &d.users[i]; len(user) > 0 && len(known.user) == len(user) && &known.user[0] == &user[0] {

@@ -44,6 +44,8 @@ func (h *host) drain() {
 			h.world.see(Sight{Kind: SawConflictLost, Host: h.index, Life: h.lives})
 		}
 	}
+	// look follows the effects, because pack needs the clocks from before the input, and the tracer
+	// needs the notices. It precedes endInput, which makes the tracer forget their findings.
 	h.look()
 	if h.world.hasValues {
 		h.noteValues()
@@ -124,6 +126,8 @@ func (h *host) sendPacket(e *swim.Effect) {
 	if i < 0 {
 		return // no host has this address
 	}
+	// The fate is drawn even for a packet that is then too large, so that later packets keep their
+	// random numbers. Each step below can change f, so f is counted last.
 	to, f := &w.hosts[i], w.Network.draw(&w.dice, h.index, i)
 	f.lost = f.lost && to != h // a packet to the local address does not leave the host
 	size := len(e.Batch.Body) + 2*e.Batch.Len() + 2

@@ -93,6 +93,8 @@ func (w *World) plain(s *Sight) *checker.Sight {
 		return p
 	}
 	w.watch.converted = s == &w.watch.now
+	// The checkers see only the fields that are copied here. A new field of Sight that they need
+	// must be added to checker.Sight and to this list.
 	*p = checker.Sight{
 		Kind: s.Kind, At: s.At, Host: s.Host, Life: s.Life, Member: s.Member, Was: s.Was, Is: s.Is, StatusIs: s.StatusIs,
 		Event: s.Event, Stamp: s.Stamp, Query: s.Query, Clocks: s.Clocks, Floor: s.Floor, Stats: s.Stats, Inbox: s.Inbox,

@@ -57,6 +57,8 @@ func (n *Network) draw(d *dice, from, to int) fate {
 		f.delay = n.LatencyMin + time.Duration(-math.Log1p(-delay)*float64(n.LatencyTail))
 	}
 	if n.Loss == 0 && n.Duplicate == 0 && n.Refuse == 0 && n.Reorder == 0 && n.rules == nil {
+		// skip stands for the four numbers below, so that a rule does not shift the later numbers.
+		// If you draw another one below, skip it here too.
 		d.skip()
 		return f
 	}

@@ -36,11 +36,19 @@ type Change struct {
 }
 
 // tracer reports all changes in the member tables. Its memory grows with the number of changes.
+//
+// For each input of a member, the driver calls it in this order:
+//
+//   - message, state, reply or deadline notes an input of that kind, before the member handles it.
+//   - notice notes what the member has found out.
+//   - see notes each changed entry, and emits the changes at SawChanged.
+//   - endInput forgets the findings, which must not explain the changes of a later input.
 type tracer struct {
 	world   *World
 	emit    func(*Change)
 	entries []map[int]*tableEntry // by observer and member
 	changed []entryKey            // by the current input
+	// last is the latest change of an entry. It has the time and the input for all of changed.
 	last    Sight
 	subject int                    // the member that the last message was about, or -1
 	origins map[receivedState]*hop // how each state reached its observer
@@ -190,6 +198,8 @@ func (t *tracer) report() {
 		is := b.state()
 		f := receivedState{c, is, b.detector.Incarnation}
 		cause := t.cause(c, b, is)
+		// This precedes the test below. A state that differs only in its incarnation is not
+		// emitted, but is still a step on the path to other observers.
 		if t.origins[f] == nil {
 			t.origins[f] = t.hop(f, cause.from)
 		}
@@ -202,6 +212,7 @@ func (t *tracer) report() {
 		})
 		b.shown = is
 		if is == stateAlive {
+			// Earlier reports must not explain the member's next departure.
 			b.grounds = grounds{}
 		}
 	}
@@ -216,6 +227,9 @@ func (t *tracer) hop(f receivedState, from int) *hop {
 	}
 	sent := f
 	sent.observer = from
+	// The sender may have had another state: a report of a failure can make its receiver only
+	// suspect the member. The first of these states that the sender has had counts. For a member
+	// that is alive, only that state counts.
 	for _, state := range []string{f.state, "failed", stateSuspect, stateLeft, "leaving"} {
 		sent.state = state
 		h.from = t.origins[sent]

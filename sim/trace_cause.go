@@ -186,8 +186,11 @@ func (t *tracer) explains(member int) bool {
 func (t *tracer) cause(key entryKey, e *tableEntry, is string) source {
 	input := t.last.Cause
 	byTimer := input.Kind == CauseTimer
+	// Several cases can apply, and their order is the rule: first what the observer has found out in
+	// this input, then what the input says, then the work of a timer, and last an earlier message.
 	switch {
 	case e.finding == causeExpired && e.reported():
+		// A dead message has contributed to the verdict, and says more than the expiry.
 		return e.failureCause()
 	case e.finding != "":
 		return source{e.finding, -1}
@@ -196,6 +199,7 @@ func (t *tracer) cause(key entryKey, e *tableEntry, is string) source {
 	case key.observer == key.member && is == stateLeft: // the last step of a leave
 		return sourceOf(Cause{Kind: CauseCommand, From: -1})
 	case byTimer && t.merging.text != "":
+		// The observer merges the reply to a comparison at its next deadline.
 		return t.merging
 	case byTimer && is == stateUnknown:
 		return source{causeReaped, -1}
@@ -208,6 +212,8 @@ func (t *tracer) cause(key entryKey, e *tableEntry, is string) source {
 
 // checkedCause returns why the observer began the check whose end has led to the state is.
 func (e *tableEntry) checkedCause(is string) (s source, found bool) {
+	// The order is the rule. A verdict of the current input counts before the remembered claims,
+	// and a dead message counts before a peer's table or a name conflict.
 	switch incarnation := e.detector.Incarnation; {
 	case is == stateAlive:
 		return e.alive.verified(), e.alive.concerns(incarnation)

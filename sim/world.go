@@ -81,7 +81,10 @@ func (o *Options) skew(i int) time.Duration {
 	return o.Epoch + time.Duration((2*rng.Float64()-1)*float64(o.Skew))
 }
 
-// World is a simulated cluster: hosts, a network and a clock.
+// World is a simulated cluster: hosts, a network and a clock. It is not safe for concurrent use.
+//
+// A method that gives a member an input must drain its effects afterwards, as host.command does.
+// Call see inside the function for command, so that the checkers see a command before its effects.
 type World struct {
 	Network Network
 	// Respond returns the response of a host's application to a query, or nil for none. It may be
@@ -109,11 +112,15 @@ type World struct {
 	slowLinks  map[int]*slowLink       // by host; see Throttle
 	known      *membership.SharedState // nil unless Shared
 	populating bool                    // hosts start with all others in their member tables
-	tried      bool                    // Freeze, Slow, Block or Pace was called
-	hasValues  bool                    // a host has had shared values
-	watch      watch
-	shared     processors
-	scratch    []byte // buffer for encoded states
+	// tried is set by Freeze, Slow, Block and Pace, and never cleared. Until then, prompt and post
+	// ignore the inboxes, so any other method that delays a host must set it too.
+	tried bool
+	// hasValues is set before any host gets shared values, and never cleared. Until then, drain
+	// does not look for changed values.
+	hasValues bool
+	watch     watch
+	shared    processors
+	scratch   []byte // buffer for encoded states
 }
 
 // largeWorld is the number of hosts from which on their data exceeds the processor's cache.
@@ -238,6 +245,7 @@ func (w *World) Stop(i int, done func(membership.Stats)) error {
 		}
 	}
 	return h.command(func(c *membership.Cluster, now time.Time) error {
+		// The callback runs inside drain, which still needs the member, so the exit comes later.
 		c.Flush(now, h.token(func(*membership.Done) { h.later(w.clock.now, exit) }))
 		return nil
 	})
@@ -292,6 +300,8 @@ func (w *World) join(i int, others []int, byHand bool, then func(*membership.Don
 		targets = append(targets, membership.JoinTarget{Addr: w.hosts[o].addr()})
 	}
 	ignores := byHand && h.startup().onlyNew() && slices.ContainsFunc(others, h.lacks)
+	// done removes the entries of seen.joining that the command below adds. It always finds them,
+	// because command drains only after its function has returned.
 	done := func(d *membership.Done) {
 		for _, o := range others {
 			k := slices.Index(h.seen.joining, o)
@@ -342,7 +352,7 @@ func (w *World) ForceLeave(i, other int, prune bool) error {
 	h := &w.hosts[i]
 	return h.command(func(c *membership.Cluster, now time.Time) error {
 		w.see(Sight{Kind: SawForce, Host: i, Life: h.lives, Member: other, Prune: prune})
-		w.hosts[other].left = true
+		w.hosts[other].left = true // the checkers accept the status left for it from now on
 		w.counts.Forced++
 		return c.ForceLeave(now, h.token(nil), w.hosts[other].name, prune)
 	})
@@ -384,7 +394,7 @@ func (w *World) EqualEvent(i int) error { return w.send(i, checker.EqualName, ni
 func (w *World) send(i int, name string, payload []byte, coalesce bool) error {
 	h := &w.hosts[i]
 	return h.command(func(c *membership.Cluster, now time.Time) error {
-		_, ltime, _ := c.LamportTimes()
+		_, ltime, _ := c.LamportTimes() // first, because UserEvent advances the clock
 		err := c.UserEvent(now, name, payload, coalesce)
 		if err == nil {
 			e := &eventbus.Event{Type: eventbus.User, Name: name, LTime: ltime, Payload: payload, Coalesce: coalesce}
