@@ -56,35 +56,49 @@ type Departures struct {
 	cluster            Cluster
 	failedFor, leftFor time.Duration // until a member expires
 
-	hosts   []departureHost
-	running int
-	isCalm  bool // see SawCalm
+	hosts   []departureHost // See extends it, which invalidates pointers to its elements
+	running int             // hosts between SawStart and SawCrash
+	isCalm  bool            // set at SawCalm, and never cleared
 	// hadPowerCut reports that all hosts have been down since the last agreement, and isForgotten
-	// that none of them has brought that agreement back so far.
+	// that none of them has brought that agreement back so far. notePowerCut sets both, and Agree
+	// clears both. noteStart clears isForgotten earlier if its host has keepsProof.
 	hadPowerCut, isForgotten bool
 }
 
-// departureHost is the state of one host, as a member with a list and as an entry in the lists.
+// departureHost is the state of one host, as a member with a list and as an entry in the lists. Its
+// points in time are virtual, and are 0 if not set.
 type departureHost struct {
-	hasJoined  bool          // in this run
-	isWitness  bool          // it has been running since the last agreement
-	keepsProof bool          // its snapshot and its clock are those of the last agreement
-	prunedAt   time.Duration // when the latest prune had spread, or 0
+	// noteStart carries only these three fields over to the next run.
+
+	// keepsProof reports that its snapshot and its clock are those of the last agreement. decide
+	// sets it. A leave, a reset of the clock and a start without a snapshot clear it.
+	keepsProof bool
+	prunedAt   time.Duration // when the latest prune had spread
 	clockMoved time.Duration // since it last took part in an agreement
 
-	// The other fields are reset when the host starts.
+	// These fields describe it as a running member. Both are false while it is down.
+	hasJoined bool // in this run
+	isWitness bool // it took part in the last agreement, and has been running since
+
+	// noteCrash and noteForce record how it departed.
 	downAt           time.Duration
 	mayHaveLeft      bool // it was ever asked or forced to leave
 	wasMissed        bool // a member that had joined did not list it when it went down
 	wasForced        bool // to leave, with or without a prune
 	wasPrunedInChaos bool // before SawCalm
 	isPruned         bool // since the last agreement
-	mayBePruned      bool // it went down soon after a prune
-	standing         standing
-	tags             map[string]string // on which all members have agreed, or nil
-	listedAt         time.Duration     // the first agreement that listed it as departed, or 0
-	isPresumed       bool              // that agreement followed a power cut
-	// isMisdated reports that a wrong clock may have changed its age, and added up to ageAdded.
+	mayBePruned      bool // it went down soon after a prune, and no agreement has listed it since
+
+	// decide records the last agreement about it.
+	standing standing
+	tags     map[string]string // on which all members have agreed, or nil
+	// listedAt is the first agreement that listed it as departed. A power cut that may restart its
+	// age sets it back to 0.
+	listedAt   time.Duration
+	isPresumed bool // that agreement followed a power cut
+
+	// isMisdated reports that a wrong clock may have changed its age, and added up to ageAdded. The
+	// start of another host sets them.
 	isMisdated bool
 	ageAdded   time.Duration
 }
@@ -156,6 +170,8 @@ func (c *Departures) noteStart(h *departureHost, hasSnapshot bool) {
 	if h.keepsProof {
 		c.isForgotten = false
 	}
+	// Only after a power cut can a snapshot that is read with another clock change the ages of the
+	// hosts that are down.
 	if !c.hadPowerCut || !hasSnapshot || h.clockMoved == 0 {
 		return
 	}
@@ -181,7 +197,7 @@ func (c *Departures) noteCrash(host int, now time.Duration) {
 	h := &c.hosts[host]
 	h.downAt = now
 	h.mayHaveLeft = c.cluster.Host(host).Left
-	h.hasJoined = false
+	h.hasJoined = false // before the loop below, which must not read the list of this host
 	h.isWitness = false
 	h.mayBePruned = h.prunedAt != 0 && now-h.prunedAt < refutedPruneTime
 	for viewer := range c.hosts {
@@ -269,6 +285,8 @@ func (c *Departures) Agree(now time.Duration) error {
 	if len(viewers) == 0 {
 		return nil
 	}
+	// All hosts are compared before any is decided. The caller tries again after an error, and the
+	// last agreement must then still be whole.
 	for host := range c.hosts {
 		if h := c.cluster.Host(host); h.Up || !h.Started {
 			continue
@@ -280,6 +298,7 @@ func (c *Departures) Agree(now time.Duration) error {
 	for host := range c.hosts {
 		c.decide(viewers, host, now)
 	}
+	// These flags are cleared last, because compare and decide read them.
 	c.hadPowerCut = false
 	c.isForgotten = false
 	return nil
@@ -288,6 +307,8 @@ func (c *Departures) Agree(now time.Duration) error {
 // compare checks the entries of a host that is down.
 func (c *Departures) compare(viewers []int, host int, now time.Duration) error {
 	for _, viewer := range viewers {
+		// If no host has brought the last agreement back, the members must only agree with each
+		// other.
 		if !c.isForgotten {
 			err := cmp.Or(c.keepsStanding(viewer, host, now), c.hasRemoved(viewer, host, now))
 			if err != nil {
@@ -335,12 +356,16 @@ func (c *Departures) mayDiffer(viewers []int, host int, a, b eventbus.Status,
 	now time.Duration,
 ) bool {
 	h := &c.hosts[host]
+	// The exceptions are those in the comment of Departures. Here only one of the two members lists
+	// the host.
 	if a == eventbus.StatusNone || b == eventbus.StatusNone {
 		hasLeft := a == eventbus.StatusLeft || b == eventbus.StatusLeft
 		mayHaveMissedPrune := h.wasPrunedInChaos && hasLeft
 		mayExpireApart := h.isMisdated && c.mayExpire(h, now)
 		return h.wasMissed || mayHaveMissedPrune || mayExpireApart
 	}
+	// Both list the host, with different statuses. Members lacks the members that a viewer only
+	// remembers, unlike Known.
 	sawItDepart := func(viewer int) bool {
 		m := find(c.cluster.Members(viewer), c.cluster.Host(host).Name)
 		return statusOf(m) == eventbus.StatusLeft
@@ -371,6 +396,7 @@ func (c *Departures) decide(viewers []int, host int, now time.Duration) {
 	case len(entries) == 0:
 		h.standing = removed
 	case len(entries) < len(viewers):
+		// compare has allowed the difference, or the host is up, so nothing binds the members.
 		h.standing = undecided
 	case h.isWitness:
 		h.standing = listed // if it goes down, all must notice

@@ -14,8 +14,10 @@ import (
 // ExactlyOnceEvents checks that no application receives a user event twice, in one run of its
 // member or in runs that continue from a snapshot, or an event that was not sent. Settled checks
 // for missing events: only an event that was sent later in virtual time may replace another one.
-// Events are identified by EventID, and the runs of a host by the number of its starts.
+// Events are identified by EventID, and the runs of a host by the number of its starts. Times of
+// type int64 are nanoseconds of virtual time.
 type ExactlyOnceEvents struct {
+	// sent has each event of order, and also the forged ones, which no member has to receive.
 	sent     map[string]*sentEvent
 	order    []string            // IDs in the order of sending
 	versions map[string][]string // IDs of the events that may be coalesced, by name
@@ -27,7 +29,9 @@ type ExactlyOnceEvents struct {
 	first    map[int]memberRun  // by host: the first of the runs that continued from a snapshot
 	calm     int64              // time from which on the network is healthy; 0: it is not
 	lost     map[delivery]int   // by sender and run, without event: reported as unsent
-	done     int                // number of events in order that all members have received
+	// done is the number of events at the start of order that need no further check: all members
+	// have received them, or they are excused. Only Settled advances it, and it never goes back.
+	done int
 }
 
 // sentEvent is a user event and its sender.
@@ -112,6 +116,7 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 	case SawStart:
 		c.clocks[s.Host] = s.Clocks.Event
 		c.since[s.Host] = memberRun{int64(s.At), s.Clocks.Event, s.Life, s.OnlyNew, never}
+		// A start without a snapshot begins a new series of runs.
 		if _, continues := c.first[s.Host]; !continues || !s.Recovered {
 			c.first[s.Host] = c.since[s.Host]
 		}
@@ -190,6 +195,7 @@ func (c *ExactlyOnceEvents) receive(d delivery, at int64) error {
 		return fmt.Errorf("n%05d received %q twice in run %d", d.host, d.event, d.run)
 	}
 	for run := c.first[d.host].run; run > 0 && run < d.run; run++ {
+		// A run may repeat an event that an earlier run delivered just before its crash.
 		before, ok := c.received[delivery{d.event, d.host, run}]
 		if ok && c.crashed[delivery{host: d.host, run: run}]-before > unwrittenMax {
 			return fmt.Errorf("n%05d received %q in runs %d and %d", d.host, d.event, run, d.run)
@@ -270,6 +276,9 @@ func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool
 	from, up := c.since[host]
 	first, known := c.first[host]
 	behindSnapshot := len(c.versions[sent.name]) > 1 && from.ltime > sent.ltime
+	// The first case that applies decides, and each case relies on the earlier ones not applying. A
+	// case either excuses the host, or sets first to the earliest run whose delivery counts. If none
+	// applies, the event is from before the present run, and any run since first may have had it.
 	switch {
 	case !up:
 		return false
@@ -280,12 +289,17 @@ func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool
 	case from.syncAt < sent.at && sent.behind && int64(c.delays.earliest(time.Duration(sent.at))) < from.syncAt:
 		return false // a step looks like a suspension, so the event may be from before the start
 	case from.syncAt < sent.at:
+		// The event was sent after the member had joined.
 		first = from
 	case from.onlyNew:
+		// The event was sent before the join, so the member may take it for an old one.
 		return false
 	case from.at < sent.at && from.ltime <= sent.ltime:
+		// The event was sent between the start and the join.
 		first = from
 	case from.at < sent.at || !known || first.ltime > sent.ltime || first.at >= sent.at:
+		// The event is before the Lamport time at which the member started, or is older than its
+		// first run, or forged times have made its snapshot wrong.
 		return false
 	}
 	for run := first.run; run <= from.run; run++ {
