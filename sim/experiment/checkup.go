@@ -62,6 +62,11 @@ func runCheckup(kind checkupKind, seed uint64) (measured map[string]float64, vio
 	if err != nil {
 		return nil, nil, err
 	}
+	// Each phase starts from the cluster that the one before leaves. For example, queries selects
+	// the tag that events sets, and removal waits for the member of leave.
+	//
+	// The names of the phases and of their values are keys in ranges.txt. After changing a name, a
+	// phase or the order, run make sim-ranges.
 	for _, phase := range []struct {
 		name  string
 		run   func()
@@ -135,7 +140,10 @@ func (c *checkup) end() {
 	counters(reflect.ValueOf(c.phase.counts), reflect.ValueOf(now), func(name string, n float64) { c.add("network."+name, n) })
 	for i := range c.phase.stats {
 		before := &c.phase.stats[i]
-		if after, up := w.Stats(i); up && before.MemberTime > 0 && after.Swim.PingsAnswered >= before.Swim.PingsAnswered {
+		after, up := w.Stats(i)
+		wasUp := before.MemberTime > 0
+		hasRestarted := after.Swim.PingsAnswered < before.Swim.PingsAnswered // counters restart at 0
+		if up && wasUp && !hasRestarted {
 			counters(reflect.ValueOf(*before), reflect.ValueOf(after), c.add)
 		}
 	}
@@ -304,8 +312,11 @@ func (c *checkup) shown(i int, status eventbus.Status, all bool) func() bool {
 					is = m.Status
 				}
 			}
-			if is == status != all {
-				return !all
+			if all && is != status {
+				return false
+			}
+			if !all && is == status {
+				return true
 			}
 		}
 		return all
@@ -314,6 +325,7 @@ func (c *checkup) shown(i int, status eventbus.Status, all bool) func() bool {
 
 func (c *checkup) crash() {
 	w := c.World
+	// The host crashes at a random point of a probe interval.
 	c.World.Run(time.Duration(rand.New(rand.NewPCG(uint64(w.Now()), 1)).Int64N(int64(c.unit))))
 	w.Crash(c.crashing)
 	c.took("until the first shows it", 120*c.unit, c.shown(c.crashing, eventbus.StatusFailed, false))

@@ -100,9 +100,14 @@ func chaosLimit(hosts int) time.Duration {
 }
 
 // DrawTrial draws a trial from a random seed. If hosts is positive, it sets the number of hosts.
+//
+// The order and the number of the draws from rng define the trial of each seed. A draw that is
+// added, moved or skipped changes all later values, so that a reported seed no longer shows its
+// failure. Draw a new parameter from a generator with its own randomStream.
 func DrawTrial(seed uint64, hosts int) Trial {
 	rng := rand.New(rand.NewPCG(seed, randomStream("trial")))
 	t := Trial{Seed: seed, Direct: true}
+	// size is drawn even if hosts is set, because a replay sets hosts and must draw the same.
 	size := rng.Float64()
 	t.Hosts = int(HostsMin + size*size*size*(HostsMax-HostsMin) + 0.5) // most trials have few hosts
 	if small := rand.New(rand.NewPCG(seed, randomStream("small"))); small.IntN(2) == 0 {
@@ -275,6 +280,7 @@ func (t *Trial) Run() (Outcome, error) {
 		return Outcome{}, err
 	}
 	r := &trial{Trial: t, World: w, departures: sim.NewDepartures(w), reassigned: -1}
+	// The checkers must be added before form starts the first host.
 	w.Check(sim.Invariants(w)...)
 	w.Check(r.departures)
 	if t.check != nil {
@@ -287,6 +293,8 @@ func (t *Trial) Run() (Outcome, error) {
 	if err := r.form(); err != nil {
 		return Outcome{}, err
 	}
+	// Each phase below starts from the cluster that the one before leaves. After a violation,
+	// World.Run does nothing, so the remaining phases need no test for it.
 	endHardships := t.hardships.begin(w, t.Seed)
 	r.load = trialLoad{world: w, rng: rand.New(rand.NewPCG(t.Seed, randomStream("load")))}
 	if t.hardships.large {
@@ -299,13 +307,15 @@ func (t *Trial) Run() (Outcome, error) {
 	r.chaos()
 	out := Outcome{Trial: *t, Bound: promisedAgreement(t.Profile, t.Hosts)}
 	out.Calm = r.calm(out.Bound)
+	// Calm enables stricter invariants, so the faults and the hardships must have ended before it.
 	endHardships()
 	w.Calm()
 	begin := w.Now()
 	r.aftermath(out.Bound)
+	// ranges.txt has the values at this point, before the lasting faults add to the counters.
 	out.measured = r.measure(out.Calm, w.Now()-begin)
 	r.lasting()
-	r.compareDepartures()
+	r.compareDepartures() // ends the load and the lasting faults, which turnOver must not meet
 	if t.turnover {
 		r.turnOver()
 	}
@@ -344,6 +354,7 @@ func (t *Trial) options() sim.Options {
 func (t *trial) form() error {
 	w := t.World
 	n := &w.Network
+	// The end of this function restores the same three fields.
 	n.Loss, n.PacketBytesMax, n.Refuse = 0, 0, 0
 	for i := range t.Hosts {
 		if err := w.Start(i); err != nil {
@@ -389,15 +400,21 @@ func (t *trial) settle(bound time.Duration, since string) time.Duration {
 	w := t.World
 	begin := w.Now()
 	w.Checkpoint()
+	// Each call of settled replaces invariant and err, so they describe the end of the latest wait.
 	var invariant string
 	var err error
-	var departureUntil time.Duration // a change of the load can hide that difference for a moment
+	// departureUntil is shortly after the members last differed about whether a host has left or
+	// failed. A change of the load can hide that difference for a moment.
+	var departureUntil time.Duration
 	settled := func() bool {
-		if invariant, err = w.Settled(); errors.Is(err, sim.ErrDepartureDiffers) {
+		invariant, err = w.Settled()
+		if errors.Is(err, sim.ErrDepartureDiffers) {
 			departureUntil = w.Now() + 5*time.Second
 		}
 		return err == nil
 	}
+	// Only two conditions may take longer than bound. The wait for departures comes first, because
+	// Settled reports the health score only once the members agree.
 	if !w.RunUntil(bound, time.Second, settled) && w.Now() < departureUntil {
 		// Only periodic push/pulls repair this.
 		more := departureRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
