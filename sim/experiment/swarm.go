@@ -68,6 +68,9 @@ type SwarmResult struct {
 type swarmRun struct {
 	*Swarm
 	SwarmResult
+	// mu guards SwarmResult, err and sampled while workers run. Hold it to call add, fail and
+	// finish, which also keeps the calls of Done apart. compared needs no lock, because InParallel
+	// returns only after its workers.
 	mu      sync.Mutex
 	err     error
 	ranges  Ranges

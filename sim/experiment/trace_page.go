@@ -31,6 +31,7 @@ type TracePage struct {
 
 // traceData is the JSON in the page. Changes have the form [time, observer, member, state, cause,
 // sender], and events [time, event, hosts, fault, seconds]. Names, states and causes are numbers.
+// The script in trace_page.html reads these arrays by position.
 type traceData struct {
 	Setting string   `json:"setting"`
 	Command string   `json:"command"`
@@ -60,7 +61,7 @@ func (p *TracePage) name(text string) int { return p.number(&p.data.Names, 0, te
 var faultHosts = regexp.MustCompile(` hosts \[.*?\]`)
 
 // faultText returns the description of a fault without the numbers of its hosts, because the page
-// has their names.
+// has their names. It relies on the format of Fault.describe in package sim.
 func faultText(fault string) string {
 	fault = strings.Replace(faultHosts.ReplaceAllString(fault, ""), "for "+sim.Forever.String(), "for good", 1)
 	return strings.Join(strings.Fields(strings.Replace(fault, " to [", " to hosts [", 1)), " ")

@@ -34,6 +34,10 @@ const movedApart = 600 * time.Millisecond
 // drawAftermath draws the faults that occur after the members have agreed again. The network is
 // healthy then, so stricter conditions apply than during the chaos, in which any message can be
 // lost.
+//
+// The order and the number of the draws define the aftermath of each seed, so back is drawn even
+// for the cases that do not use it. Another case changes the aftermath of most seeds: run make
+// sim-ranges afterwards.
 func drawAftermath(seed uint64, startups []sim.Startup) []sim.Fault {
 	rng, hosts := rand.New(rand.NewPCG(seed, randomStream("after"))), len(startups)
 	order := rng.Perm(hosts)
@@ -102,6 +106,7 @@ const queryTimeout = 30 * time.Second
 func (t *trial) burst(bound time.Duration) {
 	w := t.World
 	all := make([]int, w.Hosts())
+	// before has the acks that host i has received from host by so far, at i*len(all)+by.
 	before := make([]int, w.Hosts()*w.Hosts())
 	for i := range all {
 		all[i] = i

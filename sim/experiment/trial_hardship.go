@@ -53,6 +53,8 @@ const (
 // there is one.
 func drawHardships(seed uint64, hosts int, faults []sim.Fault) hardships {
 	rng := rand.New(rand.NewPCG(seed, randomStream("hardship")))
+	// The order of the draws from rng defines the hardships of each seed. Give a new hardship its
+	// own randomStream, and add it to addsTraffic if it sends anything.
 	h := hardships{stepping: rng.IntN(4) == 0, equal: rng.IntN(8) == 0}
 	h.large = rand.New(rand.NewPCG(seed, randomStream("large"))).IntN(5) == 0
 	h.values = rand.New(rand.NewPCG(seed, randomStream("values"))).IntN(4) == 0
@@ -105,6 +107,8 @@ func (h *hardships) begin(w *sim.World, seed uint64) (end func()) {
 			}
 		})
 	}
+	// The history comes first, because it advances the simulation. The link becomes slow only after
+	// gossip about the history has ended.
 	if h.history > 0 {
 		for k := range h.history {
 			_ = w.Event(k%w.Hosts(), fmt.Sprint("history-", k), make([]byte, historyEventBytes))

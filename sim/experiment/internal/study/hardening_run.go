@@ -96,6 +96,8 @@ func (p *hardeningCondition) run(ctx context.Context, seed uint64, change func(*
 		return r, err
 	}
 	w.Network.Loss, w.Network.Resend = p.fault.loss, p.fault.loss > 0
+	// Both runs of a pair must draw the same numbers from rng, so no draw may depend on what
+	// happens in the cluster.
 	rng := rand.New(rand.NewPCG(seed, 1))
 	phase := func() time.Duration { return time.Duration(rng.Float64() * float64(time.Second)) }
 	hosts := rng.Perm(p.nodes)
@@ -116,6 +118,7 @@ func (p *hardeningCondition) run(ctx context.Context, seed uint64, change func(*
 	if err := harness.AdvanceUntil(ctx, w, hardeningLimit, 100*time.Millisecond, func() bool { return len(crash.reporters) == p.nodes-1 }); err != nil {
 		return r, err
 	}
+	// The order is that of hardeningTimes.
 	r.times = [...]float64{crash.first, crash.all, events.mean()}
 	for i, n := range ruleEffects(w, hosts[1:]...) {
 		r.effects[i] += n

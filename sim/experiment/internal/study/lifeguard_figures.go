@@ -11,7 +11,8 @@ import (
 )
 
 // lifeguardPublished holds the results of the Lifeguard paper for each of the variants, in percent
-// of plain SWIM.
+// of plain SWIM. It has the same indexes as variants and lifeguardPoint.runs: plain SWIM is first,
+// and all of Lifeguard is last.
 var lifeguardPublished = []struct{ total, healthy, messages, bytes float64 }{
 	{100, 100, 100, 100},
 	{67.72, 32.88, 98.46, 90.03},

@@ -32,6 +32,8 @@ const SizeMin = 4
 
 // work holds the runs of a study.
 type work struct {
+	// A sweep stores each result under the index of its job. Another order or number of jobs makes
+	// the existing files of that study unusable.
 	jobs   []job
 	report func() *report.Report // creates the report from the completed runs
 }
