@@ -68,6 +68,9 @@ func (p *program) isWatched() bool { return p.interactive() && !isNull(p.stderr)
 func remedy(err error, addr string) string {
 	rejection, isRejection := errors.AsType[*rpc.RemoteError](err)
 	_, connecting := errors.AsType[connectError](err)
+	// The first case that applies wins, so a special case must precede its general one. The three
+	// cases for rpc.ErrClosed begin with closedBySocket and get wider, and errQueryOverdue wraps
+	// context.DeadlineExceeded.
 	switch {
 	case errors.Is(err, fs.ErrPermission) && connecting:
 		return "run the command as the agent's user or root, or change rpc_socket_mode"
@@ -105,6 +108,10 @@ func closedBySocket(err error, addr string) bool {
 const tooManyClients = "Too many clients"
 
 // rejectionRemedy returns a hint about an error text from an agent, or "".
+//
+// The RPC protocol passes errors only as text. These texts must stay in step with
+// agent/rpc/errors.go and, for a tag that a check sets, with cmd/internal/daemon/check. Agents of
+// other versions send them too, so keep an old text when you add a new one.
 func rejectionRemedy(text string) string {
 	switch text {
 	case "Authentication required":

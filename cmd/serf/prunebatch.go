@@ -46,7 +46,10 @@ func (p *program) pruneMembers(c *cli.Context, first *rpc.Client, names []string
 	ctx, cancel := endAfterSignal(c.Context, pruneStopTimeout)
 	defer cancel()
 
-	unconfirmed := 0 // the first of names, whose removal has failed
+	// In the loop, names holds the members that are not yet removed. It begins with those whose
+	// removal has failed, and unconfirmed is their number. Each iteration shortens names, halves
+	// clients or leads to a return, so the loop ends.
+	unconfirmed := 0
 	defer func() { p.hintAboutUnconfirmed(names[:unconfirmed]) }()
 	for len(names) > 0 {
 		if len(stopped) > 0 {
@@ -55,8 +58,10 @@ func (p *program) pruneMembers(c *cli.Context, first *rpc.Client, names []string
 		batch := names[:min(len(names), len(clients))]
 		failed, err := p.pruneBatch(ctx, clients, batch)
 		names = slices.Concat(failed, names[len(batch):])
+		// A smaller batch may not have reached all members that failed earlier.
 		unconfirmed = len(failed) + max(unconfirmed-len(batch), 0)
 		if err == nil || len(stopped) > 0 {
+			// After a signal, the top of the loop reports the stop instead of its errors.
 			continue
 		}
 		if _, isRejection := errors.AsType[*rpc.RemoteError](err); !isRejection || len(batch) == 1 {
