@@ -41,7 +41,7 @@ func (s *configSource) readEnv(getenv func(string) string, environ []string) (er
 
 // load merges files, environment, flags and secrets. It removes the variables of the agent from the
 // environment, because event handlers inherit it.
-func (s *configSource) load() (c config.Config, warnings []string, err error) {
+func (s *configSource) load() (c config.Config, warnings []config.Warning, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c, err = config.Load(s.paths, s.env.Values, s.flags)
@@ -66,22 +66,26 @@ func (s *configSource) load() (c config.Config, warnings []string, err error) {
 
 // warnings returns what is questionable about c, but does not prevent a start: input that has no
 // effect or can never work, and the rest, which mostly depends on the files of this host.
-func (s *configSource) warnings(c config.Config) (input, host []string) {
-	var secrets, handlers, services, files, joins, advertise []string
+func (s *configSource) warnings(c config.Config) (input, host []config.Warning) {
+	var secrets, advertise []string
+	var handlers, services, files, joins []config.Warning
 	overlap(
 		func() { input = s.inputWarnings(c) },
-		func() { secrets = c.SecretWarnings(s.paths, s.flags) },
+		func() { secrets = c.SecretWarnings(s.paths, s.flags, s.secrets.IsCheck) },
 		func() { handlers = c.HandlerWarnings() },
 		func() { services = c.ServiceWarnings() },
 		func() { joins = c.JoinWarnings() },
 		func() { files, advertise = c.ReadOnlyFiles(), c.AdvertiseWarnings() },
 	)
-	return input, s.hide(slices.Concat(secrets, handlers, services, files, joins, advertise))
+	host = slices.Concat(config.AsWarnings(secrets...), handlers, services, files, joins,
+		config.AsWarnings(advertise...))
+	return input, s.hide(host)
 }
 
 // inputWarnings returns the warnings about input that has no effect or can never work.
-func (s *configSource) inputWarnings(c config.Config) []string {
-	return s.hide(slices.Concat(s.ignored, c.EnvWarnings(s.environ), s.ignoredPaths(), c.InputWarnings()))
+func (s *configSource) inputWarnings(c config.Config) []config.Warning {
+	texts := slices.Concat(s.ignored, c.EnvWarnings(s.environ), s.ignoredPaths())
+	return s.hide(append(config.AsWarnings(texts...), c.InputWarnings()...))
 }
 
 // headStart is how long a step of overlap runs before the next one starts too.
@@ -109,21 +113,25 @@ func overlap(steps ...func()) {
 }
 
 // configure reads the configuration and connects to the service manager and to syslog.
+//
+// agentProcess.checkConfig repeats these steps for -validate, and configSource.examine for serf
+// doctor. A new reason for the start to fail belongs there too.
 func (a *agentProcess) configure() error {
 	c, warnings, err := a.source.load()
 	if err != nil {
 		return err
 	}
 	if err := a.source.checkProtections(c); err != nil {
-		a.ignored = a.source.hide(a.source.ignored) // they name the stray argument
+		// These warnings name the stray argument.
+		a.ignored = a.source.hide(config.AsWarnings(a.source.ignored...))
 		return err
 	}
 	a.out.json = c.LogFormat == "json"
 	if a.notifier, err = newNotifier(a.command.Getenv); err != nil {
-		warnings = append(warnings, err.Error())
+		warnings = append(warnings, config.Warning{Text: err.Error()})
 	}
 	for _, n := range c.Normalize() {
-		a.out.output(n)
+		a.out.output(n.String())
 	}
 	a.config = c
 	a.awaitAddress(c.MissingAddress, c.AddressTimeout())
@@ -147,7 +155,7 @@ func (a *agentProcess) configure() error {
 // because the start fails. Otherwise they are log lines, which keeps the banner as scripts know it.
 func (a *agentProcess) printIgnored() {
 	for _, w := range a.ignored {
-		a.out.output("Warning: " + w)
+		a.out.output("Warning: " + w.Text)
 	}
 	a.ignored = nil
 }

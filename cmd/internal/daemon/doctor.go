@@ -16,12 +16,10 @@ import (
 // if an agent is running.
 func (c Command) Doctor(running bool) *doctor.Doctor {
 	a, sourceErr := c.process()
+	a.source.secrets.IsCheck = true
 	checked, problems := a.source.examine(c, unknownUID)
 	if sourceErr != nil {
 		problems = append(errorChecks(sourceErr), problems...)
-	}
-	for i, p := range problems {
-		problems[i].Remedy = withGroupStep(p.Remedy, os.Geteuid())
 	}
 	if !running {
 		failNetworkChecks(checked, problems)
@@ -100,7 +98,7 @@ func doctorConfig(c config.Config, r config.Resolved) doctor.Config {
 }
 
 // examine reads the configuration like an agent that starts, and returns what is wrong with it. It
-// starts nothing.
+// starts nothing. Its steps must stay in step with agentProcess.configure.
 func (s *configSource) examine(command Command, agentUID int) (config.Config, []doctor.Check) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,9 +110,11 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 	warnings, secretErr := s.fillSecrets(&c)
 	s.noteSecrets(c)
 	for _, notice := range c.Normalize() {
-		// A check shows its result itself. TestDoctorUnderstandsWarningsOfConfig fails if package
-		// config changes this prefix.
-		warnings = append(warnings, strings.TrimPrefix(notice, "Warning: "))
+		text := notice.Text // a check shows itself that it is a warning
+		if notice.IsDeprecation {
+			text = notice.String()
+		}
+		warnings = append(warnings, config.Warning{Text: text})
 	}
 	input, host := s.warnings(c)
 	warnings = slices.Concat(warnings, input, host)
@@ -126,7 +126,7 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 		a.resolved, _ = c.Resolve() // Check returns its error
 		checked = errors.Join(checked, s.checkProtections(c), c.Check(), a.checkListenersAgain())
 		for _, w := range a.setupWarnings(agentUID) {
-			warnings = append(warnings, strings.Replace(w.text, doctorFirst, restartsHere, 1))
+			warnings = append(warnings, w.forDoctor())
 		}
 	}
 	checks := errorChecks(withKeyHints(checked, c))
@@ -136,10 +136,10 @@ func (s *configSource) examine(command Command, agentUID int) (config.Config, []
 	return c, s.hideInChecks(checks)
 }
 
-// warningCheck returns the check for a warning of the form "problem" or "problem; remedy".
-func warningCheck(warning string) doctor.Check {
-	text, remedy, _ := strings.Cut(warning, "; ")
-	if config.IsAboutHungDisk(warning) {
+// warningCheck returns the check for a warning.
+func warningCheck(w config.Warning) doctor.Check {
+	text, remedy, _ := strings.Cut(w.Text, "; ")
+	if w.IsDiskHung {
 		remedy = "check that the volume holding that file is responding"
 	}
 	remedy = cmp.Or(remedy, "fix the configuration; "+validateRemedy)
@@ -161,18 +161,4 @@ func errorChecks(err error) []doctor.Check {
 		})
 	}
 	return checks
-}
-
-// withGroupStep completes the advice to hide a secret file from other users, if root checks the
-// configuration. The agent may be one of those users, and would then no longer start.
-//
-// It recognises the advice of package config by its text. TestDoctorUnderstandsWarningsOfConfig
-// fails if that text changes.
-func withGroupStep(text string, callerUID int) string {
-	problem, path, ok := strings.Cut(text, "run chmod o-rwx ")
-	if !ok || callerUID != 0 {
-		return text
-	}
-	remedy := "if the agent does not run as root, first run chgrp GROUP " + path + " with the agent's group; run chmod o-rwx " + path
-	return problem + remedy
 }

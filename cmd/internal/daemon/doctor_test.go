@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"serf/agent/journal"
+	"serf/cmd/internal/daemon/config"
 	"serf/sim/testutil"
 )
 
-// The warnings of package config are plain texts, which doctor.go takes apart.
 func TestDoctorUnderstandsWarningsOfConfig(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "agent.json")
 	testutil.WriteFile(t, path, `{"node_name": "a", "bind": "127.0.0.1:0", "rpc_addr": "127.0.0.1:0",
@@ -38,10 +38,11 @@ func TestDoctorUnderstandsWarningsOfConfig(t *testing.T) {
 		testutil.Want(t, "remedy for "+text, remedies[text], "fix the configuration; "+validateRemedy)
 	}
 
-	const rootUID = 0
 	word := journal.ShellWord(path)
 	remedy := remedies[path+" contains a secret and is readable by all users (mode 0644)"]
-	want := "if the agent does not run as root, first run chgrp GROUP " + word +
-		" with the agent's group; run chmod o-rwx " + word
-	testutil.Want(t, "remedy for root", withGroupStep(remedy, rootUID), want)
+	testutil.Want(t, "remedy for the open file", remedy, "run chmod o-rwx "+word)
+
+	hung := warningCheck(config.Warning{Text: "cannot check a.sh", IsDiskHung: true})
+	testutil.Want(t, "remedy for a hung disk", hung.Remedy,
+		"check that the volume holding that file is responding")
 }

@@ -29,9 +29,6 @@ const (
 	riskID       = "restart" + restartsHere
 )
 
-// doctorFirst ends a warning that advises a restart. In serf doctor, restartsHere replaces it.
-const doctorFirst = "; run serf doctor before the restart"
-
 func restartRisk(text, remedy string) doctor.Check {
 	return doctor.Check{ID: riskID, Result: doctor.Warn, Text: text, Remedy: remedy}
 }

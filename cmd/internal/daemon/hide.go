@@ -35,10 +35,10 @@ func (s *configSource) hideInChecks(checks []doctor.Check) []doctor.Check {
 	return checks
 }
 
-// hide removes the secrets from messages, and returns them.
-func (s *configSource) hide(messages []string) []string {
-	for i, text := range messages {
-		messages[i] = s.hidden.HideAll(text)
+// hide removes the secrets from warnings, and returns the warnings.
+func (s *configSource) hide(warnings []config.Warning) []config.Warning {
+	for i, w := range warnings {
+		warnings[i].Text = s.hidden.HideAll(w.Text)
 	}
-	return messages
+	return warnings
 }

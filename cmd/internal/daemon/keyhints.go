@@ -15,9 +15,9 @@ import (
 )
 
 // fillSecrets is config.Secrets.Fill with hints for a key in the wrong form.
-func (s *configSource) fillSecrets(c *config.Config) (warnings []string, err error) {
-	warnings, err = s.secrets.Fill(c)
-	return warnings, addHints(err, func(part error) string {
+func (s *configSource) fillSecrets(c *config.Config) ([]config.Warning, error) {
+	texts, err := s.secrets.Fill(c)
+	return config.AsWarnings(texts...), addHints(err, func(part error) string {
 		if _, isBinary := errors.AsType[*file.TextError](part); isBinary && strings.Contains(part.Error(), "'encrypt_key_file'") {
 			return keyhint.Raw(reread(c.EncryptKeyFile))
 		}

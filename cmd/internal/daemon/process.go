@@ -41,9 +41,9 @@ type agentProcess struct {
 	reload   reload
 
 	log      *journal.Journal
-	syslog   *journal.Syslog // nil: disabled
-	warnings []string        // from before there was a log
-	ignored  []string        // warnings about input that are not printed yet
+	syslog   *journal.Syslog  // nil: disabled
+	warnings []config.Warning // from before there was a log
+	ignored  []config.Warning // warnings about input that are not printed yet
 
 	agent     *agent.Agent
 	handlers  *handler.Handlers
@@ -191,11 +191,11 @@ func (a *agentProcess) start() error {
 		return err
 	}
 	for _, w := range slices.Concat(a.ignored, a.warnings) {
-		a.log.Printf(journal.Warn, "agent", "%s", w)
+		a.log.Printf(journal.Warn, "agent", "%s", w.Text)
 	}
 	a.ignored = nil
 	for _, w := range a.setupWarnings(os.Geteuid()) {
-		a.log.Printf(journal.Warn, w.component, "%s", w.text)
+		a.log.Printf(journal.Warn, w.component, "%s", w.line())
 	}
 	if err := a.startDiscovery(); err != nil {
 		a.abortStart()

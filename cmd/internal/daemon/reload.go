@@ -30,6 +30,8 @@ type reloaded struct {
 	notes    []string
 	levelErr error // invalid log level; everything else is valid
 	err      error // nothing can be used
+
+	isDiskHung bool // one of notes is about a file on a hung disk
 }
 
 // beginReload reads the configuration in a separate goroutine, because a file or a name server may
@@ -48,7 +50,7 @@ func (a *agentProcess) beginReload() {
 		stop := a.nameSlowReads()
 		r := a.source.reload(applied)
 		stop()
-		if !slices.ContainsFunc(r.notes, config.IsAboutHungDisk) { // the tags file may be on that disk
+		if !r.isDiskHung { // the tags file may be on that disk
 			for _, c := range a.tagsFileChecks() {
 				r.notes = append(r.notes, fmt.Sprintf("Warning: %s; %s", c.Text, c.Remedy))
 			}
@@ -65,7 +67,9 @@ func (s *configSource) reload(applied config.Config) (r reloaded) {
 	if r.err != nil {
 		return r
 	}
-	r.notes = r.config.Normalize()
+	for _, n := range r.config.Normalize() {
+		r.notes = append(r.notes, n.String())
+	}
 	if _, r.levelErr = journal.ParseLevel(r.config.LogLevel); r.levelErr != nil {
 		r.config.LogLevel = applied.LogLevel
 	}
@@ -76,15 +80,17 @@ func (s *configSource) reload(applied config.Config) (r reloaded) {
 		r.notes = append(r.notes, lookupNotes(r.err)...)
 		r.err = nil
 	}
-	var input, handlers, services, joins []string
+	var input, handlers, services, joins []config.Warning
 	overlap(
 		func() { input = r.config.InputWarnings() },
 		func() { handlers = r.config.HandlerWarnings() },
 		func() { services = r.config.ServiceWarnings() },
 		func() { joins = r.config.JoinWarnings() },
 	)
-	for _, w := range slices.Concat(input, handlers, services, joins, networkWarnings(r.config)) {
-		r.notes = append(r.notes, "Warning: "+w)
+	network := config.AsWarnings(networkWarnings(r.config)...)
+	for _, w := range slices.Concat(input, handlers, services, joins, network) {
+		r.notes = append(r.notes, "Warning: "+w.Text)
+		r.isDiskHung = r.isDiskHung || w.IsDiskHung
 	}
 	return r
 }

@@ -19,6 +19,7 @@ import (
 // files.
 func (c Command) Validate() int {
 	a, err := c.process()
+	a.source.secrets.IsCheck = true
 	stop := a.nameSlowReads()
 	err = errors.Join(err, a.checkConfig())
 	stop()
@@ -50,11 +51,11 @@ func (a *agentProcess) checkConfig() error {
 	warnings, secretErr := a.source.fillSecrets(&c)
 	a.source.noteSecrets(c)
 	for _, n := range c.Normalize() {
-		a.out.output(n)
+		a.out.output(n.String())
 	}
 	input, host := a.source.warnings(c)
 	for _, w := range slices.Concat(warnings, input, host) {
-		a.out.output("Warning: " + withGroupStep(w, os.Geteuid()))
+		a.out.output("Warning: " + w.Text)
 	}
 	if secretErr != nil { // without keys and tokens, other checks would report false errors
 		return errors.Join(err, secretErr, withKeyHints(c.CheckFiles(), c))
@@ -73,7 +74,7 @@ func (a *agentProcess) checkConfig() error {
 		agentUID = os.Geteuid()
 	}
 	for _, w := range a.setupWarnings(agentUID) {
-		a.out.output("Warning: " + w.text)
+		a.out.output("Warning: " + w.line())
 	}
 	if a.precedesReload() && onlyLookupsFailed(err) && !hasMistypedName(err, a.namesInUse()) {
 		// A name server that is down must not block a change of tags or handlers.
@@ -125,7 +126,7 @@ func (c Command) PrintConfig() int {
 	}
 	fmt.Fprint(a.command.Stdout, text)
 	for _, w := range a.source.inputWarnings(loaded) {
-		a.command.Hint(w)
+		a.command.Hint(w.Text)
 	}
 	if len(hidden) > 0 {
 		a.command.Hint("omitted secrets: " + strings.Join(hidden, ", "))

@@ -19,7 +19,26 @@ import (
 )
 
 // warning is a line for the log, in the form "PROBLEM; REMEDY".
-type warning struct{ component, text string }
+type warning struct {
+	component, text string
+	advisesRestart  bool // the last step of the remedy restarts the agent
+}
+
+// line returns the text for the log and for -validate.
+func (w warning) line() string {
+	if w.advisesRestart {
+		return w.text + "; run serf doctor before the restart"
+	}
+	return w.text
+}
+
+// forDoctor returns the warning for serf doctor, which shows the risks of a restart itself.
+func (w warning) forDoctor() config.Warning {
+	if w.advisesRestart {
+		return config.Warning{Text: w.text + restartsHere}
+	}
+	return config.Warning{Text: w.text}
+}
 
 // unknownUID replaces the ID of the agent's user in a command that any user may have called.
 const unknownUID = -1
@@ -29,10 +48,12 @@ const unknownUID = -1
 func (a *agentProcess) setupWarnings(agentUID int) (warnings []warning) {
 	add := func(component, text string) {
 		if text != "" {
-			warnings = append(warnings, warning{component, text})
+			warnings = append(warnings, warning{component: component, text: text})
 		}
 	}
-	add("agent", a.ignoredKey())
+	if text := a.ignoredKey(); text != "" {
+		warnings = append(warnings, warning{component: "agent", text: text, advisesRestart: true})
+	}
 	add("agent.ipc", a.openRPC())
 	add("agent.ipc", excludedUsers(a.config.RPCAddr, a.resolved.SocketUIDs, agentUID))
 	add("agent.ipc", certificateWarning(a.config.RPCTLSCert, a.listen.TLS, time.Now()))
@@ -113,7 +134,7 @@ func (a *agentProcess) ignoredKey() string {
 		return ""
 	}
 	const remedy = "write the cluster's newest key to the key file; " +
-		"if (and only if) that key is not in the keyring file, rename the keyring file and restart the agent" + doctorFirst
+		"if (and only if) that key is not in the keyring file, rename the keyring file and restart the agent"
 	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; %s", a.config.KeyringFile, remedy)
 }
 

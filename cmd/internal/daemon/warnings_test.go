@@ -73,8 +73,8 @@ func TestIgnoredVariablesForPathsCauseWarnings(t *testing.T) {
 		if tt.meant != "" {
 			want = []string{"ignoring environment variable " + name + "; did you mean " + tt.meant + "?"}
 		}
-		if got := s.inputWarnings(config.Default()); !slices.Equal(got, want) {
-			t.Errorf("%+v: got %q", tt, got)
+		if got := s.inputWarnings(config.Default()); !slices.Equal(got, config.AsWarnings(want...)) {
+			t.Errorf("%+v: got %+v", tt, got)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,7 +60,10 @@ func TestChecksThatCannotPassCauseWarnings(t *testing.T) {
 		"a=exec:go env | grep a":  "run without a shell",
 		`a=exec:"go" env "a | b"`: "",
 	} {
-		got := strings.Join(mustParse(t, text)[0].Warnings(tags), "\n")
+		got := ""
+		if err := errors.Join(mustParse(t, text)[0].Warnings(tags)...); err != nil {
+			got = err.Error()
+		}
 		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}

@@ -14,23 +14,24 @@ import (
 )
 
 // Warnings returns the reasons why c cannot pass now on a member with these tags, or does not test
-// what was meant. It does not wait long for a hung disk, and then warns about that.
-func (c Check) Warnings(tags map[string]string) (warnings []string) {
+// what was meant. It does not wait long for a hung disk, and then returns a warning that wraps
+// diskwait.ErrHung.
+func (c Check) Warnings(tags map[string]string) (warnings []error) {
 	if c.port(tags) == 0 {
-		warnings = append(warnings, fmt.Sprintf("check %q is paused %s", c.name, c.pauseReason(tags)))
+		warnings = append(warnings, fmt.Errorf("check %q is paused %s", c.name, c.pauseReason(tags)))
 	}
 	mistake := c.pathMistake()
 	if c.command != "" {
 		mistake = procgroup.Mistake(c.command)
 		err, diskErr := diskwait.Look("check "+c.command, func() error { return checkCommand(procgroup.Words(c.command)) })
 		if diskErr != nil {
-			warnings = append(warnings, fmt.Sprintf("cannot check the program of check %q: %v", c.name, diskErr))
+			warnings = append(warnings, fmt.Errorf("cannot check the program of check %q: %w", c.name, diskErr))
 		} else if err != nil {
-			warnings = append(warnings, fmt.Sprintf("check %q cannot run: %v", c.name, err))
+			warnings = append(warnings, fmt.Errorf("check %q cannot run: %w", c.name, err))
 		}
 	}
 	if mistake != "" {
-		warnings = append(warnings, fmt.Sprintf("check %q: %s", c.name, mistake))
+		warnings = append(warnings, fmt.Errorf("check %q: %s", c.name, mistake))
 	}
 	return warnings
 }

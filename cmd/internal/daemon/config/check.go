@@ -58,8 +58,8 @@ func (c Config) stateFiles() agent.Config {
 
 // ReadOnlyFiles returns warnings about files that the agent can read, but not write when keys or
 // tags change, and about such a snapshot.
-func (c Config) ReadOnlyFiles() []string {
-	var warnings []string
+func (c Config) ReadOnlyFiles() []Warning {
+	var warnings []Warning
 	for _, f := range []struct{ key, path, effect string }{
 		{"keyring_file", c.KeyringFile, "key changes (serf keys) will fail on this host"},
 		{"tags_file", c.TagsFile, "tag changes (serf tags) will be lost on restart"},
@@ -69,9 +69,9 @@ func (c Config) ReadOnlyFiles() []string {
 			continue
 		}
 		name := keyNamed(f.key).displayName()
-		find := func() []string {
+		find := func() []Warning {
 			if err := file.CheckReplace(f.path); err != nil {
-				return []string{fmt.Sprintf("%s cannot be written, so %s: %v", name, f.effect, err)}
+				return AsWarnings(fmt.Sprintf("%s cannot be written, so %s: %v", name, f.effect, err))
 			}
 			return nil
 		}
@@ -81,8 +81,10 @@ func (c Config) ReadOnlyFiles() []string {
 		warnings = append(warnings, find()...)
 	}
 	if err := checkWritable(c.SnapshotPath); c.SnapshotPath != "" && err != nil {
-		warnings = append(warnings, fmt.Sprintf("%s cannot be written, so after a restart the agent may miss members and deliver events again: %v",
-			keyNamed("snapshot_path").displayName(), err))
+		const effect = "after a restart the agent may miss members and deliver events again"
+		name := keyNamed("snapshot_path").displayName()
+		text := fmt.Sprintf("%s cannot be written, so %s: %v", name, effect, err)
+		warnings = append(warnings, Warning{Text: text})
 	}
 	return warnings
 }
@@ -102,7 +104,7 @@ func checkWritable(path string) error {
 
 // JoinWarnings returns warnings about join addresses that cannot be used now, but do not keep the
 // agent from running.
-func (c Config) JoinWarnings() []string {
+func (c Config) JoinWarnings() []Warning {
 	_, warnings := c.checkJoins()
 	return warnings
 }
@@ -110,7 +112,7 @@ func (c Config) JoinWarnings() []string {
 // checkJoins returns what is wrong with join addresses: errors if the agent would exit, because no
 // address of start_join can be used, or none of retry_join before its last attempt. Everything else
 // is a warning.
-func (c Config) checkJoins() (errs []error, warnings []string) {
+func (c Config) checkJoins() (errs []error, warnings []Warning) {
 	var looks []func() error
 	for _, addr := range slices.Concat(c.StartJoin, c.RetryJoin) {
 		looks = append(looks, func() error { return missingSource(addr) })
@@ -146,9 +148,7 @@ func (c Config) checkJoins() (errs []error, warnings []string) {
 			errs = append(errs, problems...)
 			continue
 		}
-		for _, err := range problems {
-			warnings = append(warnings, err.Error())
-		}
+		warnings = append(warnings, warningsOf(problems...)...)
 	}
 	return errs, warnings
 }

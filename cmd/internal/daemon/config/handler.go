@@ -27,18 +27,18 @@ func (c Config) Handlers() ([]handler.Handler, handler.Options, error) {
 
 // HandlerWarnings returns warnings about event handlers whose scripts cannot run now, and about
 // the allowed signers file.
-func (c Config) HandlerWarnings() []string {
+func (c Config) HandlerWarnings() []Warning {
 	handlers, _, _ := c.Handlers() // none after an error, which Check reports
 	var looks []look
 	for _, h := range handlers {
-		looks = append(looks, func() []string {
+		looks = append(looks, func() []Warning {
 			if err := h.Check(); err != nil {
-				return []string{err.Error()}
+				return warningsOf(err)
 			}
 			return nil
 		})
 	}
-	return append(unique(allWarnings("event handlers", looks)), c.signersWarnings()...)
+	return append(unique(allWarnings("event handlers", looks)), AsWarnings(c.signersWarnings()...)...)
 }
 
 // checkHandlers checks the event handlers and their options.

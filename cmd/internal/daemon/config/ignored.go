@@ -24,9 +24,21 @@ const warningsMax = 10
 // firstWarnings limits warnings to warningsMax.
 func firstWarnings(warnings []string) []string {
 	if n := len(warnings) - warningsMax; n > 0 {
-		return append(warnings[:warningsMax], fmt.Sprintf("%d more warnings of this kind are not shown; fix the ones above first", n))
+		return append(warnings[:warningsMax], moreWarnings(n))
 	}
 	return warnings
+}
+
+// limitWarnings is firstWarnings for the type Warning.
+func limitWarnings(warnings []Warning) []Warning {
+	if n := len(warnings) - warningsMax; n > 0 {
+		return append(warnings[:warningsMax], Warning{Text: moreWarnings(n)})
+	}
+	return warnings
+}
+
+func moreWarnings(n int) string {
+	return fmt.Sprintf("%d more warnings of this kind are not shown; fix the ones above first", n)
 }
 
 // ignoredText returns warnings about the parts of a JSON file that have no effect: earlier values

@@ -111,7 +111,7 @@ func TestLaterFalseDisablesWithNotice(t *testing.T) {
 		for _, name := range tt.want {
 			want = append(want, "Warning: '"+name+"' is disabled by a later configuration file; HashiCorp Serf 0.10 leaves it enabled")
 		}
-		if got := c.Normalize(); !slices.Equal(got, want) {
+		if got := linesOf(c.Normalize()); !slices.Equal(got, want) {
 			t.Errorf("flags %v: notices %q, want %q", tt.flags, got, want)
 		}
 	}

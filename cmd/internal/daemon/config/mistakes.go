@@ -22,15 +22,17 @@ import (
 
 // InputWarnings returns warnings about text that has no effect or can never work, each in the form
 // "problem; remedy". None quotes a secret. Call it after Secrets.Fill.
-func (c Config) InputWarnings() []string {
+func (c Config) InputWarnings() []Warning {
+	// found has one result for each look, in the order of the looks.
 	const others = 2 // the looks before those of the join addresses
 	found, late := runLooks("the files named in the configuration", slices.Concat(
 		[]look{c.tagMistakes, lookAt("the tokens file", "tokens "+c.AuthTokensFile, c.tokenMistakes)},
 		joinLooks("start_join", c.StartJoin), joinLooks("retry_join", c.RetryJoin)))
 	tags, tokens, joins := found[0], found[1], found[others:]
 	start, retry := slices.Concat(joins[:len(c.StartJoin)]...), slices.Concat(joins[len(c.StartJoin):]...)
-	return unique(slices.Concat(c.Ignored, c.unusedKeys(), c.oldProtocol(), c.textMistakes(), tags,
-		firstWarnings(start), firstWarnings(retry), c.hostMistakes(), tokens, late))
+	settings := slices.Concat(c.Ignored, c.unusedKeys(), c.oldProtocol(), c.textMistakes())
+	return unique(slices.Concat(AsWarnings(settings...), tags, limitWarnings(start),
+		limitWarnings(retry), AsWarnings(c.hostMistakes()...), tokens, late))
 }
 
 // unusedKeys returns warnings about settings of features that are not enabled.
@@ -184,7 +186,7 @@ func (c Config) startTags() (tagsAtStart, error) {
 }
 
 // tagMistakes returns warnings about the tags, and about the text of the tags file.
-func (c Config) tagMistakes() []string {
+func (c Config) tagMistakes() []Warning {
 	start, err := c.startTags()
 	if err != nil {
 		return notChecked("the tags file", err)
@@ -202,36 +204,36 @@ func (c Config) tagMistakes() []string {
 			warnings = append(warnings, fmt.Sprintf("the tag %q begins with =, which is part of the value; remove it", name))
 		}
 	}
-	return firstWarnings(warnings)
+	return AsWarnings(firstWarnings(warnings)...)
 }
 
 // joinLooks returns a look for each address of the key called name.
 func joinLooks(name string, addrs []string) (looks []look) {
 	for _, addr := range addrs {
-		looks = append(looks, func() []string { return joinMistakes(name, addr) })
+		looks = append(looks, func() []Warning { return joinMistakes(name, addr) })
 	}
 	return looks
 }
 
 // joinMistakes returns a warning if a valid address of the key called name can never work, or
 // warnings about such lines in its file. JoinWarnings has the invalid addresses.
-func joinMistakes(name, addr string) []string {
+func joinMistakes(name, addr string) []Warning {
 	if agent.ValidateJoinAddr(addr) != nil {
 		return nil
 	}
 	if mistake := addrlist.Mistake(addr); mistake != "" {
-		return []string{fmt.Sprintf("'%s': %s is invalid: %s", name, addrlist.Describe(addr), mistake)}
+		return warningsOf(fmt.Errorf("'%s': %s is invalid: %s", name, addrlist.Describe(addr), mistake))
 	}
 	source, isLocal := addrlist.ParseSource(addr)
 	if !isLocal || source.IsProgram() {
 		return nil
 	}
 	prefix := fmt.Sprintf("'%s': %s", name, journal.QuoteUnprintable(addr))
-	return lookAt(prefix, "lines "+addr, func() []string { return lineMistakes(prefix, source) })()
+	return lookAt(prefix, "lines "+addr, func() []Warning { return lineMistakes(prefix, source) })()
 }
 
 // lineMistakes does not quote lines, because the file may be one with secrets.
-func lineMistakes(prefix string, source addrlist.Source) (warnings []string) {
+func lineMistakes(prefix string, source addrlist.Source) (warnings []Warning) {
 	if !source.IsRegularFile() {
 		return nil
 	}
@@ -240,7 +242,7 @@ func lineMistakes(prefix string, source addrlist.Source) (warnings []string) {
 		return notChecked(prefix, err)
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("%s cannot be used: %v", prefix, err)}
+		return AsWarnings(fmt.Sprintf("%s cannot be used: %v", prefix, err))
 	}
 	for _, e := range entries {
 		mistake := addrlist.LineMistake(e.Addr)
@@ -248,7 +250,8 @@ func lineMistakes(prefix string, source addrlist.Source) (warnings []string) {
 			mistake = "it is not an address; write HOST or HOST:PORT"
 		}
 		if mistake != "" {
-			warnings = append(warnings, fmt.Sprintf("%s: line %d is invalid: %s", prefix, e.Line, mistake))
+			text := fmt.Sprintf("%s: line %d is invalid: %s", prefix, e.Line, mistake)
+			warnings = append(warnings, Warning{Text: text})
 		}
 	}
 	return warnings
@@ -281,7 +284,7 @@ func (c Config) hostMistakes() (warnings []string) {
 }
 
 // tokenMistakes returns a warning if the tokens file has only comments and empty lines.
-func (c Config) tokenMistakes() []string {
+func (c Config) tokenMistakes() []Warning {
 	// A pipe could not be read again. The start reports the errors of the file.
 	if info, err := os.Stat(c.AuthTokensFile); err != nil || !info.Mode().IsRegular() {
 		return nil
@@ -296,5 +299,6 @@ func (c Config) tokenMistakes() []string {
 			return nil
 		}
 	}
-	return []string{keyNamed("auth_tokens_file").displayName() + " does not contain any tokens yet; add a line of the form ROLE NAME TOKEN"}
+	return AsWarnings(keyNamed("auth_tokens_file").displayName() +
+		" does not contain any tokens yet; add a line of the form ROLE NAME TOKEN")
 }

@@ -44,7 +44,7 @@ func checkInputs(t *testing.T, inputs ...input) {
 			t.Fatalf("%+v: %v, %v, %v", in, err, envErr, secretErr)
 		}
 		c.Normalize()
-		got := strings.Join(append(c.EnvWarnings([]string{in.env}), c.InputWarnings()...), "\n")
+		got := strings.Join(append(c.EnvWarnings([]string{in.env}), textsOf(c.InputWarnings())...), "\n")
 		if !strings.Contains(got, in.want) || (in.want == "" && got != "") || strings.Contains(got, "hunter2") {
 			t.Errorf("%+v: got %q", in, got)
 		}

@@ -15,7 +15,7 @@ import (
 // want is empty, c must have no warning.
 func wantWarning(t *testing.T, input string, c Config, want string) {
 	t.Helper()
-	got := slices.Concat(c.HandlerWarnings(), c.ServiceWarnings())
+	got := textsOf(slices.Concat(c.HandlerWarnings(), c.ServiceWarnings()))
 	if want == "" {
 		testutil.WantList(t, input, got)
 	} else if len(got) != 1 || !strings.Contains(got[0], want) || strings.Contains(got[0], "hunter2") {

@@ -44,7 +44,7 @@ func TestAdvertisedNetworkReachesTheAgent(t *testing.T) {
 		testutil.Want(t, "fixed address", cfg.Cluster.Swim.Advertise, netip.AddrPort{})
 		testutil.Require(t, c.Check())
 		testutil.Require(t, c.MissingAddress())
-		testutil.WantList(t, "warnings", append(c.AdvertiseWarnings(), c.InputWarnings()...))
+		testutil.WantList(t, "warnings", append(c.AdvertiseWarnings(), textsOf(c.InputWarnings())...))
 	}
 }
 

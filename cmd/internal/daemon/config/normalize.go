@@ -29,20 +29,38 @@ func (c *Config) setDefaultNodeName(hostname func() (string, error)) error {
 	return nil
 }
 
+// Notice is a message of Normalize for the operator.
+type Notice struct {
+	// Text lacks the prefix that String adds.
+	Text string
+	// IsDeprecation reports that the setting works, but has a successor.
+	IsDeprecation bool
+}
+
+// String returns the line that the agent prints. Scripts match its prefix.
+func (n Notice) String() string {
+	if n.IsDeprecation {
+		return "Deprecation warning: " + n.Text
+	}
+	return "Warning: " + n.Text
+}
+
 // Normalize replaces values that cannot be used: the role becomes a tag, short intervals are
 // raised, and impossible values with which HashiCorp Serf starts get their defaults. It returns
 // notices for the operator: first about files that HashiCorp Serf reads differently, then those
 // that HashiCorp Serf also prints, in its order.
-//
-// For serf doctor, package daemon removes the prefix "Warning: ".
-// TestDoctorUnderstandsWarningsOfConfig there fails if the prefix changes.
-func (c *Config) Normalize() []string {
-	var notices []string
+func (c *Config) Normalize() []Notice {
+	var notices []Notice
+	warn := func(format string, args ...any) {
+		notices = append(notices, Notice{Text: fmt.Sprintf(format, args...)})
+	}
 	for _, name := range c.SwitchedOff {
-		notices = append(notices, fmt.Sprintf("Warning: '%s' is disabled by a later configuration file; HashiCorp Serf 0.10 leaves it enabled", name))
+		warn("'%s' is disabled by a later configuration file; "+
+			"HashiCorp Serf 0.10 leaves it enabled", name)
 	}
 	if c.Role != "" {
-		notices = append(notices, "Deprecation warning: 'Role' has been replaced with 'Tags'")
+		const text = "'Role' has been replaced with 'Tags'"
+		notices = append(notices, Notice{Text: text, IsDeprecation: true})
 		if tag, ok := c.Tags["role"]; ok && tag != c.Role {
 			c.Ignored = append(slices.Clip(c.Ignored), fmt.Sprintf("ignoring the tag role=%q, because 'role' (-role) is %q; remove one of them", tag, c.Role))
 		}
@@ -57,13 +75,13 @@ func (c *Config) Normalize() []string {
 		value *time.Duration
 	}{{"RetryInterval", &c.RetryInterval}, {"BroadcastTimeout", &c.BroadcastTimeout}, {"ReconnectInterval", &c.ReconnectInterval}} {
 		if *d.value < intervalMin {
-			notices = append(notices, fmt.Sprintf("Warning: '%s' is too low. Setting to 1s", d.name))
+			warn("'%s' is too low. Setting to 1s", d.name)
 			*d.value = intervalMin
 		}
 	}
 	c.resetImpossible()
 	if c.RejoinAfterLeave && c.SnapshotPath == "" {
-		notices = append(notices, "Warning: 'RejoinAfterLeave' enabled without snapshot file")
+		warn("'RejoinAfterLeave' enabled without snapshot file")
 	}
 	return notices
 }

@@ -227,7 +227,7 @@ func TestNormalize(t *testing.T) {
 	} {
 		c := Default()
 		tt.change(&c)
-		if got := c.Normalize(); !slices.Equal(got, tt.want) {
+		if got := linesOf(c.Normalize()); !slices.Equal(got, tt.want) {
 			t.Errorf("%s\ngot  %q\nwant %q", tt.name, got, tt.want)
 		}
 		if c.RetryInterval < time.Second || c.BroadcastTimeout < time.Second || c.ReconnectInterval < time.Second || c.Role != c.Tags["role"] {

@@ -22,6 +22,9 @@ const secretBytesMax = 4096
 type Secrets struct {
 	// Env returns the value of an environment variable, or "". nil means an empty environment.
 	Env func(name string) string
+	// IsCheck reports that this process only checks the configuration for an agent, which may run
+	// as another user. It affects only the remedies in warnings.
+	IsCheck bool
 
 	pipes  map[string]string // content of paths that are not regular files
 	oldEnv bool              // the variable with the former name is in use
@@ -104,7 +107,7 @@ func (s *Secrets) find(file, target key, path, configured string) (value string,
 	if err != nil {
 		return "", nil, fmt.Errorf("failed to read %s: %w", file.displayName(), err)
 	}
-	return value, append(warnings, fileWarnings(path)...), nil
+	return value, append(warnings, fileWarnings(os.Geteuid(), s.IsCheck, path)...), nil
 }
 
 // env returns the environment variable that is set for k. The current name has priority.
@@ -173,28 +176,32 @@ func (s *Secrets) read(path string, redact func(string) string) (string, error) 
 }
 
 // fileWarnings returns a warning if all users of the host can read the file, which contains a
-// secret. On Windows, the mode of a file says nothing about that.
-func fileWarnings(path string) []string { return fileWarningsFor(os.Geteuid(), path) }
-
-// fileWarningsFor is fileWarnings for a process of the given user.
-func fileWarningsFor(user int, path string) []string {
+// secret. On Windows, the mode of a file says nothing about that. user is the user of this process,
+// and isCheck is Secrets.IsCheck.
+func fileWarnings(user int, isCheck bool, path string) []string {
 	info, err := os.Stat(path)
 	if err != nil || runtime.GOOS == "windows" || !info.Mode().IsRegular() || info.Mode().Perm()&0o004 == 0 {
 		return nil
 	}
-	// withGroupStep in package daemon recognises this text, and takes all that follows for the path.
-	// TestDoctorUnderstandsWarningsOfConfig there fails if the two disagree.
-	remedy := "run chmod o-rwx " + journal.ShellWord(path)
-	if user != 0 && user != owner(info) { // the agent itself may be one of the others
-		remedy = fmt.Sprintf("run chgrp GROUP %s && chmod 0640 %[1]s, where GROUP is the agent's group", journal.ShellWord(path))
+	word := journal.ShellWord(path)
+	remedy := "run chmod o-rwx " + word
+	switch {
+	case user == 0 && isCheck:
+		// The agent may be one of the other users, and would then no longer start.
+		remedy = "if the agent does not run as root, first run chgrp GROUP " + word +
+			" with the agent's group; " + remedy
+	case user != 0 && user != owner(info):
+		// The agent itself may be one of the other users.
+		remedy = fmt.Sprintf("run chgrp GROUP %s && chmod 0640 %[1]s, "+
+			"where GROUP is the agent's group", word)
 	}
 	return []string{fmt.Sprintf("%s contains a secret and is readable by all users (mode %#o); %s", path, info.Mode().Perm(), remedy)}
 }
 
 // SecretWarnings returns warnings about secrets that others can read: on the command line, in the
 // configuration files at paths, and in the files with keys and tokens. c must have been loaded from
-// paths and flags.
-func (c Config) SecretWarnings(paths []string, flags Layer) []string {
+// paths and flags. isCheck is Secrets.IsCheck.
+func (c Config) SecretWarnings(paths []string, flags Layer, isCheck bool) []string {
 	var warnings []string
 	for _, k := range keys {
 		if flags.hasSecret(k) {
@@ -205,7 +212,7 @@ func (c Config) SecretWarnings(paths []string, flags Layer) []string {
 	for _, path := range paths {
 		files, _ := filesOf(path) // Load has reported the error
 		for _, file := range files {
-			w := fileWarnings(file)
+			w := fileWarnings(os.Geteuid(), isCheck, file)
 			if len(w) == 0 {
 				continue // perhaps a pipe, which cannot be read twice
 			}
@@ -216,20 +223,20 @@ func (c Config) SecretWarnings(paths []string, flags Layer) []string {
 	}
 	for _, path := range []string{c.KeyringFile, c.AuthTokensFile, c.RPCTLSKey, c.HTTPTLSKey} {
 		if path != "" {
-			warnings = append(warnings, fileWarnings(path)...)
+			warnings = append(warnings, fileWarnings(os.Geteuid(), isCheck, path)...)
 		}
 	}
 	return unique(warnings)
 }
 
-// unique returns texts without duplicates.
-func unique(texts []string) []string {
-	var out []string
-	seen := make(map[string]bool)
-	for _, text := range texts {
-		if !seen[text] {
-			seen[text] = true
-			out = append(out, text)
+// unique returns warnings without duplicates.
+func unique[W string | Warning](warnings []W) []W {
+	var out []W
+	seen := make(map[W]bool)
+	for _, w := range warnings {
+		if !seen[w] {
+			seen[w] = true
+			out = append(out, w)
 		}
 	}
 	return out

@@ -76,7 +76,7 @@ func TestReadableSecretsCauseWarnings(t *testing.T) {
 	c := Config{
 		KeyringFile: in("keys"), EncryptKeyFile: in("key"), AuthTokensFile: in("tokens"), HTTPTLSKey: in("tls.key"),
 	}
-	got := c.SecretWarnings([]string{in("d")}, Layer{"encrypt_key": "x"})
+	got := c.SecretWarnings([]string{in("d")}, Layer{"encrypt_key": "x"}, false)
 	var s Secrets
 	more, err := s.Fill(&c)
 	if err != nil {
@@ -137,10 +137,10 @@ func TestEmptySecretsAreNotReported(t *testing.T) {
 		if !k.secret {
 			continue
 		}
-		if got := (Config{}).SecretWarnings(nil, Layer{k.name: ""}); len(got) > 0 {
+		if got := (Config{}).SecretWarnings(nil, Layer{k.name: ""}, false); len(got) > 0 {
 			t.Errorf("-%s= without a value: got %q", k.flag, got)
 		}
-		if got := (Config{}).SecretWarnings(nil, Layer{k.name: "x"}); len(got) != 1 {
+		if got := (Config{}).SecretWarnings(nil, Layer{k.name: "x"}, false); len(got) != 1 {
 			t.Errorf("-%s=x: got %q, want a warning", k.flag, got)
 		}
 	}

@@ -30,7 +30,7 @@ func (c Config) serviceErrors() []error {
 
 // ServiceWarnings returns warnings about service checks that cannot pass with the configured tags
 // and the programs of this host, and about tags of services that have no effect.
-func (c Config) ServiceWarnings() (warnings []string) {
+func (c Config) ServiceWarnings() []Warning {
 	checks, _ := check.Parse(c.Checks) // Resolve reports the error
 	start, err := c.startTags()
 	if err != nil {
@@ -42,25 +42,26 @@ func (c Config) ServiceWarnings() (warnings []string) {
 	tags := start.tags
 	var looks []look
 	for _, k := range checks {
-		looks = append(looks, func() []string {
+		looks = append(looks, func() []Warning {
 			warnings := k.Warnings(tags)
 			if err := k.ValidateTags(tags); err != nil && c.TagsFile != "" {
-				warnings = append(warnings, fmt.Sprintf("%v; remove it from %s, where it has no effect", err, c.TagsFile))
+				warnings = append(warnings,
+					fmt.Errorf("%w; remove it from %s, where it has no effect", err, c.TagsFile))
 			}
-			return warnings
+			return warningsOf(warnings...)
 		})
 	}
-	warnings = allWarnings("the check programs", looks)
+	warnings := allWarnings("the check programs", looks)
 	names := make([]string, len(c.Checks))
 	for i, text := range c.Checks {
 		names[i], _, _ = strings.Cut(text, "=")
 	}
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		if mistake := serviceTagMistake(key, tags, names); mistake != "" {
-			warnings = append(warnings, fmt.Sprintf("the tag %q %s", key, mistake))
+			warnings = append(warnings, Warning{Text: fmt.Sprintf("the tag %q %s", key, mistake)})
 		}
 	}
-	return append(warnings, check.IdleDrainWarnings(tags, names)...)
+	return append(warnings, AsWarnings(check.IdleDrainWarnings(tags, names)...)...)
 }
 
 // serviceTagMistake returns why a tag that is plainly meant for a service has no effect, as
