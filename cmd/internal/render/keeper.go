@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// keeper is the loop that keeps a file current.
+// keeper is the loop that keeps a file current. Only the goroutine of run uses its fields. await
+// takes the results of the other goroutines and sets flags, and step does what the flags ask for.
 type keeper struct {
 	*renderer
 	options   Options
@@ -35,17 +36,28 @@ type keeper struct {
 	// lists.
 	candidate *layout
 
-	decidedAt   time.Time // the latest time in the state
-	steadyUntil time.Time // before it, a reading with the same content needs no decision
-	skippedAt   time.Time // of the last such reading
+	// decidedAt is the latest time in the state. applyRule and extendState advance it.
+	decidedAt time.Time
+	// Before steadyUntil, a reading with the same content needs no decision. applyRule sets it.
+	steadyUntil time.Time
+	// skippedAt is the time of the last such reading. While it is after decidedAt, the times in the
+	// state lag behind, so extendState must precede each decision and each save.
+	skippedAt time.Time
 
-	reading    reading // the latest
-	input      lists   // the latest
-	isOutdated bool    // the rule has new input
-	hasStarted bool    // the stored servers have been checked, and the template was executed
-	isUnsaved  bool
-	savedAt    time.Time
-	steppedAt  time.Time // when the last step began
+	reading reading // the latest
+	input   lists   // the latest
+	// isOutdated reports that the rule has new input. Whatever changes an input of applyRule must
+	// set it, because an unchanged view causes no decision before steadyUntil. Only applyRule
+	// clears it.
+	isOutdated bool
+	// hasStarted reports that the stored servers have been checked, and the template was executed.
+	// The first call of write sets it for good.
+	hasStarted bool
+	// isUnsaved reports a change of the state that must not wait for timing.store. Only a
+	// successful save clears it.
+	isUnsaved bool
+	savedAt   time.Time // of the last attempt, even if that has failed
+	steppedAt time.Time // when the last step began
 	// triedRequest is the number of the last reload that has ended, with or without success.
 	triedRequest uint64
 }
@@ -86,6 +98,7 @@ func (k *keeper) run(ctx context.Context, s *source) error {
 		k.step(ctx, time.Now())
 		k.await(ctx, time.After(k.stepDelay(time.Now())))
 	}
+	// The state is stored before the waits, because a goroutine may hang until Run gives up.
 	stop()
 	k.save(time.Now())
 	group.Wait()
@@ -126,12 +139,15 @@ func (k *keeper) load() {
 // stepDelay returns how long the next step can wait for input. Waking the process costs more than
 // the step, so a loop without work waits until its next reading is overdue.
 func (k *keeper) stepDelay(now time.Time) time.Duration {
-	t, isWritten := k.timing, k.page != nil && k.page == k.output.current && k.output.err == nil
+	t := k.timing
+	isWritten := k.page != nil && k.page == k.output.current && k.output.err == nil
 	isChecking := len(k.checker.running) > 0 // their results wait for the next step
 	if !isWritten || isChecking || k.isOutdated || k.isUnsaved || k.executor.isBusy() {
 		return t.tick
 	}
-	return max(t.tick, min(k.reading.at.Add(t.poll+t.tick).Sub(now), k.output.comparedAt.Add(t.addition).Sub(now)))
+	untilReading := k.reading.at.Add(t.poll + t.tick).Sub(now)
+	untilComparison := k.output.comparedAt.Add(t.addition).Sub(now)
+	return max(t.tick, min(untilReading, untilComparison))
 }
 
 // await takes input until the next step is due.
@@ -150,7 +166,7 @@ func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 			k.acceptValues(r)
 		case e := <-k.executor.results:
 			k.executor.accept(e)
-			if e.layout == k.layout {
+			if e.layout == k.layout { // otherwise an edited template has replaced it meanwhile
 				k.accept(e.page, e.err)
 			}
 		case e := <-k.edits:
@@ -234,6 +250,7 @@ func (k *keeper) judgeCandidate(e execution) {
 func (k *keeper) reportReload(r reloadResult) {
 	k.log.set("reload", levelErr, wrap(explainHidden(r.err, k.options.Out), "cannot reload"))
 	if r.err == nil {
+		// A release takes this as proof that the program no longer uses a drained server.
 		k.drains.loaded = r.request
 	}
 	k.triedRequest = max(k.triedRequest, r.request) // a report about an attempt in progress has 0
@@ -258,7 +275,9 @@ func (k *keeper) noteLoadedTemplate() {
 	}
 }
 
-// step does all that is due.
+// step does all that is due. Each part uses the results of those before it: the reading and the
+// values lead to a decision, the decision to an execution of the template, and a page to the file.
+// The page of an execution arrives in await, so only a later step writes it.
 func (k *keeper) step(ctx context.Context, now time.Time) {
 	select {
 	case r := <-k.readings:
@@ -289,6 +308,8 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 		k.write(time.Now())
 		k.reportVerdicts()
 	}
+	// These two follow the write, because a reload that it has requested means that the program
+	// has not loaded the file yet.
 	k.noteLoadedTemplate()
 	k.settleValues(now)
 	k.log.repeat(now)
@@ -311,7 +332,8 @@ func (k *keeper) applyRule(ctx context.Context, now time.Time) {
 	k.checker.follow(ctx, d.targets)
 	k.verdicts.add(d.changes)
 	k.drains.observe(k.reading.view, k.checks)
-	k.input, k.isUnsaved = d.input, k.isUnsaved || len(d.changes) > 0
+	k.input = d.input
+	k.isUnsaved = k.isUnsaved || len(d.changes) > 0
 	// While a timed check has no result, the time itself is new input.
 	k.isOutdated = slices.ContainsFunc(d.targets, func(t target) bool { return t.isTimed })
 }
@@ -365,9 +387,11 @@ func (k *keeper) followRights(wasCreated bool) {
 	}
 }
 
+// write updates the file if that is due, and requests its reload.
 func (k *keeper) write(now time.Time) {
 	changed := false
 	if k.page != nil {
+		// update replaces both rights and delivered, so they are read first.
 		isNew := k.output.rights == nil
 		previous := k.output.delivered
 		changed = k.output.update(now, k.page)
@@ -413,6 +437,9 @@ func (k *keeper) reportVerdicts() {
 	k.verdicts.report(k.log, k.state, k.output.delivered, next, k.err != nil || k.output.err != nil)
 }
 
+// condition returns what the publisher reports. It finds the problems by the subjects that log.set
+// has got, here and in render.go and values.go. A subject that is not named here appears in the log
+// and the status, but does not make the agent count the file as stale.
 func (k *keeper) condition() condition {
 	c := condition{
 		at: cmp.Or(k.executor.began, time.Now()), status: "preparing " + k.options.Out,

@@ -22,12 +22,16 @@ type liveFile struct {
 	// configuration after a failed reload. The good text changes nothing for such a program.
 	hasPIDFile bool
 
+	// mu guards the following fields, and the writes to the file. The callers of write, hold and
+	// isOutdatedBy hold it.
 	mu     sync.Mutex
 	latest *content // nil until the loop has a text
 	good   *content // last loaded, or found at the start; nil if it is unknown
 	// held is what the file has during a withdrawal and its retries, and is otherwise nil. The loop
 	// does not write then, so that the result of a reload belongs to a known text.
-	held  *content
+	held *content
+	// cause is reset by a successful reload of the latest text, and by forgetCause. While it is
+	// causeText, good is not nil.
 	cause cause
 	// isUntried reports that the template was edited while this command was not running, or without
 	// a reload, and that the program has not loaded a text since.
@@ -213,7 +217,8 @@ func (f *liveFile) offer() (*content, error) {
 }
 
 // release returns the file to the loop, with the latest text. If that cannot be written, the file
-// stays held, and the next offer reports the error.
+// stays held, and the next offer reports the error. Call it only after an offer without an error,
+// because a held file then has a latest text.
 func (f *liveFile) release() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -228,6 +233,7 @@ func (f *liveFile) withdraw(failed *content) (bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if failed.equal(f.good) {
+		// The good text itself has failed, so the cause is not in the text.
 		f.cause = causeOther
 		return false, nil
 	}

@@ -62,6 +62,8 @@ type list struct {
 	failed map[string]bool
 }
 
+// equal must compare each field on which a page can depend, because the executor does not execute
+// the template again for an equal input. It omits isSample, which only trials set.
 func (l list) equal(other list) bool {
 	isSame := func(a, b serverlist.Server) bool {
 		return a.Name == b.Name && a.Addr == b.Addr && maps.Equal(a.Tags, b.Tags)
@@ -99,19 +101,24 @@ const errNoView unknownList = "the agent does not have a trusted view yet, and n
 // unsetMax limits the warnings about environment variables, whose names a template can compute.
 const unsetMax = 64
 
-// page is one execution of a template.
+// page is one execution of a template. After layout.fill has returned it, only addrs changes. The
+// keeper compares pages by their pointers.
 type page struct {
 	guard   guard
 	input   lists
 	text    []byte
 	results map[query][]server // of the calls so far
 
-	given    map[string][]serverlist.Server // by each list that the template has asked for
-	used     map[string][]server            // as it got them, except empty optional lists
-	kept     map[string]bool                // by list that is not optional: it is the previous one
-	omitted  map[string]bool                // the services that "services" has left out
-	unserved map[string]bool                // the services that it got without a first server
-	unset    map[string]bool                // the environment variables that it has found unset
+	// given has the servers of each list that the template has asked for, including spared ones.
+	given map[string][]serverlist.Server
+	// used has the servers as the template got them. It lacks empty optional lists.
+	used map[string][]server
+	// kept has a key for each list with servers that is not optional, on which wouldKeep relies.
+	// The value reports that the list is the previous one.
+	kept     map[string]bool
+	omitted  map[string]bool // the services that "services" has left out
+	unserved map[string]bool // the services that it got without a first server
+	unset    map[string]bool // the environment variables that it has found unset
 	badTags  map[badTag]bool
 
 	values     valueSet          // without the skipped changes
@@ -172,7 +179,9 @@ func (p *page) service(text string, options ...string) ([]server, error) {
 	return p.results[q], err
 }
 
-// look returns the result of a query that the template has not made before.
+// look returns the result of a query that the template has not made before. The first case that
+// applies decides. An optional query comes before the others, because it must get an empty list
+// where they get the previous list, or wait.
 func (p *page) look(q query) ([]server, error) {
 	l, hasCheck := p.input[q.name]
 	switch {
@@ -188,6 +197,7 @@ func (p *page) look(q query) ([]server, error) {
 		p.use(q.name, nil)
 		return nil, nil
 	case l.isInFile || !p.input.hasAnyInFile():
+		// An empty list would remove servers from the file, or no list has servers there yet.
 		return nil, l.whyUnknown(q.name)
 	}
 	// The service is new in a file that is in use. Waiting would freeze the lists of the others.
@@ -279,6 +289,7 @@ func (p *page) members() (members []host, _ error) {
 	if _, isKnown := p.used[membersKey]; !isKnown {
 		p.used[membersKey] = p.use(membersKey, l.servers)
 	}
+	// The indexes are those of l.servers, because no member is ever spared; see present.
 	for i, s := range p.used[membersKey] {
 		name := l.servers[i].Name
 		members = append(members, host{member: s.member, Failed: l.failed[name], isLocal: name == l.self, knowsLocal: l.self != ""})
@@ -306,6 +317,7 @@ func (p *page) withoutSpared(key string, servers []serverlist.Server, presented 
 	if len(p.spared) == 0 || !slices.ContainsFunc(p.input[key].working(), isUsed) {
 		return presented
 	}
+	// presented has one element for each of servers, in the same order.
 	for i, s := range servers {
 		if isUsed(s) {
 			result = append(result, presented[i])

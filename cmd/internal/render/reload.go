@@ -39,6 +39,12 @@ func validateReload(command, pidFile string) error {
 }
 
 // reloader runs the reload command, one at a time, until it has succeeded for the latest file.
+//
+// The loop uses only request, isLatest, latest, results and file. The fields after results belong
+// to the goroutine of serve.
+//
+// At most one of idle, undecided and unconfirmed is set. undecided and unconfirmed are valid only
+// for one text, so forgetLateLoads must precede the first reload of another text.
 type reloader struct {
 	command, pidFile string
 	timing           timing
@@ -96,6 +102,7 @@ func (r *reloader) serve(ctx context.Context) {
 	backoff := newBackoff(r.timing)
 	r.bootsUntil = time.Now().Add(r.timing.boot)
 	for r.awaitAttempt(ctx, result, retry) {
+		// The number is read before the attempt, because the attempt may miss a later write.
 		latest := r.latest.Load()
 		if result.request != latest {
 			r.forgetLateLoads()
@@ -130,6 +137,8 @@ func (r *reloader) awaitAttempt(ctx context.Context, last reloadResult, retry <-
 		defer ticker.Stop()
 		looks = ticker.C
 	}
+	// previous has the new processes of the last look; see hasLoaded. runningAt is when a look last
+	// found the program running.
 	var previous []int
 	for runningAt := time.Now(); ; {
 		select {
@@ -172,14 +181,18 @@ func (r *reloader) reload(ctx context.Context) error {
 	overlaps, unmark := markReload(r.pidFile)
 	defer unmark()
 	old, _ := r.settle(ctx) // the command may start the process
-	hasLoaded := r.undecided != nil && old.continues(*r.undecided) && len(old.newSince(*r.undecided)) > 0
+	// A new process since the last attempt shows that its first load has ended after all.
+	isSameProgram := r.undecided != nil && old.continues(*r.undecided)
+	hasLoaded := isSameProgram && len(old.newSince(*r.undecided)) > 0
 	isKnownIdle := hasLoaded || old.continues(r.idle)
 	mayBeLoading := overlaps || old.isLoading || !isKnownIdle
+	// Both are used up. After any failure below, a load may be in progress.
 	r.idle, r.undecided = processes{}, nil
 	if r.unconfirmed != nil {
 		return r.confirm(ctx, old)
 	}
 	if mayBeLoading {
+		// This reload only ends the load that may be in progress. The next one counts.
 		next, err := r.renew(ctx, old, &r.undecided)
 		if err != nil {
 			return err
@@ -225,7 +238,8 @@ func (r *reloader) confirm(ctx context.Context, now processes) error {
 // load runs the command for a program that has the processes old.
 func (r *reloader) load(ctx context.Context, old processes) error {
 	err := r.runCommand(ctx)
-	// Without a master process, the command itself is the load, and fails with it.
+	// Without a master process, the command itself is the load, and fails with it. Only the
+	// output of HAProxy tells this cause.
 	if err != nil && isHAProxy(old.pid) && strings.Contains(err.Error(), "cannot bind socket") {
 		return &rejectedLoad{err, old}
 	}
@@ -275,6 +289,8 @@ func (r *reloader) settle(ctx context.Context) (processes, error) {
 // awaitNew waits for a process that old lacks.
 func (r *reloader) awaitNew(ctx context.Context, old processes) (processes, error) {
 	deadline := time.Now().Add(r.timing.childTimeout)
+	// previous has the new processes of the last look; see hasLoaded. wasLate reports that the last
+	// look came after the deadline, so that only one more follows the first late look.
 	var previous []int
 	for wasLate := false; ; {
 		p, err := r.settle(ctx)

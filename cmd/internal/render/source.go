@@ -29,8 +29,11 @@ type source struct {
 	connect     func(context.Context) (*rpc.Client, error)
 	filters     map[string]func(string) bool // by tag
 	client      *rpc.Client                  // nil: not connected
-	connections int
+	connections int                          // so far; see serverlist.View.Connection
 
+	// read replaces these four together, and only after its last request has succeeded. Until then,
+	// readSummary, readRemoved and markForced rely on the values of the previous poll. A poll that
+	// finds no change advances only askedAt.
 	last          reading   // of the last poll that has succeeded
 	askedAt       time.Time // when that poll began
 	before, after summary   // the members of last were read between them
@@ -53,6 +56,8 @@ type reading struct {
 	version int
 }
 
+// hasContentOf decides whether a reading keeps its version. It must compare all that the rule uses,
+// because the keeper skips the decision for an unchanged version.
 func (r reading) hasContentOf(other reading) bool {
 	a, b := r.view, other.view
 	a.Members, b.Members = nil, nil
@@ -170,7 +175,8 @@ func (s *source) read(ctx context.Context) (r reading, err error) {
 	return r, nil
 }
 
-// summary is what a reading takes from the statistics of the agent.
+// summary is what a reading takes from the statistics of the agent. It must have all that
+// newReading and readRemoved use of them, because isCurrent compares only summaries.
 type summary struct {
 	connection   int
 	generation   string // of the members; empty if the agent does not report it

@@ -64,12 +64,15 @@ func (s *state) load(path string) error {
 	return s.decode(content)
 }
 
+// decode copies the stored fields one by one, so a new field of state, or a new stored field of
+// serverlist.List, is lost at each restart unless it is added here. s keeps its own Tags and its
+// own set of Services, which come from the flags.
 func (s *state) decode(content []byte) error {
 	var stored state
 	if err := json.Unmarshal(content, &stored); err != nil {
 		return err
 	}
-	// These do not depend on the servers.
+	// These do not depend on the servers, so they are kept even if the servers are rejected below.
 	s.Rights = stored.Rights
 	s.Rejected = stored.Rejected
 	s.Loaded = stored.Loaded

@@ -26,11 +26,13 @@ type survey struct {
 	// testedVariables has the environment variables that it tests with or, if or with.
 	testedVariables map[string]bool
 	// possibleSecrets counts the uses of env, except those whose name and value are both harmless,
-	// and a secret in the text itself.
+	// and a secret in the text itself. note adds 1 for each identifier env, and subtracts 1 for
+	// each harmless call, so the number is valid only after the whole template was walked.
 	possibleSecrets int
 	// namedVariables has all that it names with a constant.
 	namedVariables map[string]bool
-	// holders has the environment variables from which each template variable was computed.
+	// holders has the environment variables from which each template variable was computed. It
+	// relies on walk, which visits an assignment before the later uses of its variable.
 	holders map[string][]string
 }
 
@@ -51,6 +53,7 @@ func surveyOf(t *template.Template, c checks) (s survey, err error) {
 			}
 		})
 	}
+	// This needs a second pass, because mistakeIn depends on the functions in all templates.
 	for _, part := range t.Templates() {
 		walk(part.Root, func(n parse.Node) {
 			if mistake := s.mistakeIn(n, c); mistake != nil {
@@ -95,6 +98,7 @@ func (s *survey) note(n parse.Node) {
 			s.computesServices = true
 		}
 		for i := 1; isFunction(n.Args[0], "or") && i < len(n.Args)-1; i++ {
+			// Each argument but the last has a fallback, so it may be unset.
 			s.noteTest(n.Args[i])
 		}
 	}
@@ -291,7 +295,9 @@ func isFunction(n parse.Node, name string) bool {
 	return ok && identifier.Ident == name
 }
 
-// walk visits n and all nodes below it.
+// walk visits n and all nodes below it. It visits a node before its children, and those in the
+// order of the text. A missing {{else}} or pipeline is visited as a nil *parse.ListNode or
+// *parse.PipeNode.
 func walk(n parse.Node, visit func(parse.Node)) {
 	visit(n)
 	var children []parse.Node

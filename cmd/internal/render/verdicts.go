@@ -74,8 +74,12 @@ func (v *verdicts) report(log *reporter, s *state, file, next *page, isStuck boo
 		_, isInNext := inNext[key]
 		phrase := ""
 		isOmittedByNext := next != nil && !isInNext
+		isRemoved := file != nil && !d.Listed && !isInFile
+		isAdded := d.Listed && isInFile && addr == d.Addr
+		// The first case that applies decides. A reason that would hold even after an update of
+		// the file comes before isStuck. Without a case, the write is still due, and the log waits.
 		switch {
-		case file != nil && !d.Listed && !isInFile, d.Listed && isInFile && addr == d.Addr:
+		case isRemoved, isAdded:
 			phrase = phraseOfRule(d.Listed)
 		case !d.Listed && isInFile && isInNext && next.kept[key.list]:
 			phrase = staysAsLast

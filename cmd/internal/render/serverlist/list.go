@@ -79,6 +79,8 @@ func (l *List) Record(now time.Time, name string, addr netip.AddrPort, r attempt
 func (l *List) Update(now time.Time, v View) Result {
 	l.Ready = l.Ready || v.Trusted
 	previous := l.Last
+	// The order matters. markBusy needs the new claims, but l.Last of the previous update. decide
+	// needs isBusy, and fallback and await need the result of decide.
 	ignored := l.observe(now, v)
 	timed := l.markBusy(now)
 	result, decisions := l.decide(now)
@@ -98,7 +100,7 @@ func (l *List) Update(now time.Time, v View) Result {
 	if l.isRepeated(now, previous, result) {
 		result.SteadyFor = l.steadyFor(now)
 	}
-	l.updatedAt = now
+	l.updatedAt = now // last, because isRepeated needs the time of the previous update
 	l.check()
 	return result
 }
@@ -149,6 +151,7 @@ func (l *List) decide(now time.Time) (result Result, decisions []Change) {
 		}
 		decisions = append(decisions, Change{e.Server, listed, reason})
 	}
+	// This needs a second loop, because it depends on whether any server is listed.
 	for i, d := range decisions {
 		e := l.Known[d.Name]
 		// After a long outage of all servers, each must have time to return, not only the first.
@@ -182,7 +185,11 @@ func (l *List) reservesOutnumber(now time.Time) bool {
 	return reserves > others
 }
 
-// judge reports whether e belongs in the list, and why.
+// judge reports whether e belongs in the list, and why. The first case that applies decides. A busy
+// server comes first, because its claim or its check would take it out. The rule for reserves comes
+// last, and applies only to one that passes its check.
+//
+// The reason must stay the same while nothing changes, because each new text is a Change.
 func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, reason string) {
 	switch {
 	case e.isBusy && e.Claim == down:

@@ -32,11 +32,14 @@ func (l *List) observe(now time.Time, v View) (ignored []Change) {
 	}
 	for name, e := range l.Known { //order-free: the changes are sorted later
 		isAbsent := status[name] == ""
+		// This precedes observeAbsence, which can set e.Left.
 		hasGoneUnseen := isAbsent && !e.Left && e.connection != v.Connection
 		if isAbsent {
 			l.observeAbsence(now, v, e)
 		}
 		var reason string
+		// The two reasons that may mean a lock-out come first, because only they make remove take
+		// the server out of l.Last.
 		switch {
 		case isAbsent && e.Left && v.isNearSwitch(e.Seen):
 			// Its server passes the check, and as a reserve it could return at any time.
@@ -84,6 +87,8 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 	server := Server{m.Name, addr, m.Tags}
 	isCurrent := m.isAlive() && v.Trusted
 	hasService := c == up || addr.Port() != 0
+	// The first case that applies decides. A lock-out precedes the other reasons, because only it
+	// takes the server out of l.Last. In the case !hasService, and in the last one, e is not nil.
 	switch {
 	case e == nil && !hasService:
 		// Most members do not offer the service, and the log must not name each of them.
@@ -118,6 +123,7 @@ func (l *List) updateEntry(now time.Time, v View, m Member, e *entry) {
 	doubt := l.doubtAboutClaim(v, m, c)
 	isCurrent := m.isAlive() && v.Trusted
 	isConfirmed := isCurrent && doubt == ""
+	// This compares with the previous view, so it precedes all changes of e.
 	hasChanged := c != e.Claim || addr != e.Addr
 	if isConfirmed || hasChanged {
 		// Otherwise the claim is an old one, and must not undo the results of later checks.
@@ -133,6 +139,7 @@ func (l *List) updateEntry(now time.Time, v View, m Member, e *entry) {
 	e.doubt = doubt
 	e.isSuspect = m.isAlive() && m.Suspect
 	if m.hasFailed() {
+		// This follows believe, which would undo it.
 		e.recordEarly(now)
 	}
 	// A restarted agent can show a member as failed that has left.

@@ -137,6 +137,8 @@ func (l *List) quickest(now time.Time) (wait time.Duration, exists bool) {
 
 // markBusy sets isBusy of all entries, and returns the servers to time.
 func (l *List) markBusy(now time.Time) (timed []Server) {
+	// chooseTimed comes first. It sets l.timed, and sets usedAt to now exactly for the entries that
+	// are in use. The rest of this file tests that with usedAt.Equal(now).
 	hasNewcomer := l.chooseTimed(now)
 	l.extendBlind(now)
 	limit := l.waitMax(now, hasNewcomer)
@@ -187,6 +189,7 @@ func (l *List) waitMax(now time.Time, hasNewcomer bool) time.Duration {
 	if slices.ContainsFunc(l.timed, func(e *entry) bool { return e.watch.isBlind }) {
 		limit = max(limit, blindWaitMin)
 	}
+	// The later cases extend the limit only while there is no wait to compare with.
 	switch {
 	case exists:
 		return limit
@@ -205,6 +208,8 @@ func (l *List) chooseTimed(now time.Time) (hasNewcomer bool) {
 	var late, witnesses []*entry
 	hasSpare := false
 	for _, e := range l.inUse(now) {
+		// The first case that applies decides. The case for a witness comes last, because a server
+		// that is quick only for lack of requests must not become one.
 		switch {
 		case e.seemsDown():
 			late = append(late, e)
@@ -218,6 +223,8 @@ func (l *List) chooseTimed(now time.Time) (hasNewcomer bool) {
 			witnesses = append(witnesses, e)
 		}
 	}
+	// l.timed is still that of the previous update, so each of its entries has a stopwatch. No
+	// entry is added twice, because mayBeNeededAgain rejects those that inUse has just returned.
 	for _, e := range l.timed {
 		if l.mayBeNeededAgain(now, e) {
 			late = append(late, e)
