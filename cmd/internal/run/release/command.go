@@ -77,16 +77,18 @@ type Command struct {
 	random  *rand.Rand
 	members map[string]Member
 	targets map[string]*target
-	stamp   Stamp
+	stamp   Stamp   // zero until Signed
 	purpose Purpose // empty until the survey has ended
 
-	stage   stage
-	round   *round // the questions of the stage; nil between two looks, and in an undo
-	rollout *rollout
+	stage   stage    // only advances, and may skip stages
+	round   *round   // the questions of the stage; nil between two looks, and in an undo
+	rollout *rollout // nil before stageInstall; stageUndo gets a new one
 	watch   watch
 	// rollback is nil unless the command is a rollback, and all servers let it commit early.
 	rollback *rollback
 
+	// summary.Problem is set once the command has failed. halt keeps the first problem, and a
+	// confirmed commit clears it.
 	summary     Summary
 	hasStarted  bool // a script has started, or may have
 	isAbandoned bool // the command ends without undo or commit
@@ -151,6 +153,8 @@ func (c *Command) aliveServers() []string {
 
 // Replied passes the reply to one of CommandEffects.Ask.
 func (c *Command) Replied(now time.Time, q Question, r Reply) {
+	// These two precede the test of the round, because an early commit has its own round, which
+	// runs concurrently with the looks.
 	if q.Commit && r.Status != nil && r.Status.Wanted == c.stamp {
 		c.summary.Committed = true
 	}
@@ -158,12 +162,14 @@ func (c *Command) Replied(now time.Time, q Question, r Reply) {
 		q.round.note(now, q.Server, r, true) // the last stage asks again, and judges each server
 	}
 	if q.round != c.round {
-		return
+		return // the reply is for the early commit, or for a round that has ended
 	}
 	if t := c.target(q.Server); r.Status != nil {
 		c.Noticed(r.Status)
 		t.status = r.Status
-		t.setDown(r.Status.Health != Serving && (r.Status.Health != Checking || t.isDown))
+		// A check without a fresh result changes nothing.
+		staysUp := r.Status.Health == Checking && !t.isDown
+		t.setDown(r.Status.Health != Serving && !staysUp)
 	}
 	isFinal := true
 	switch c.stage {

@@ -18,6 +18,10 @@ func (c *Command) install(now time.Time) {
 			return
 		}
 	}
+	// The first case that applies decides. The undo and the last commit wait until no start is in
+	// progress. The cases for a halted command precede those that lead to the commit, and the
+	// reasons against an undo precede the undo. After a halt here, the next step takes one of those
+	// cases.
 	switch {
 	case !c.rollout.isDone():
 		for _, start := range c.rollout.next(now, c.targets) {
@@ -80,6 +84,7 @@ func (c *Command) Passing() {
 
 // Finished passes the result of one of CommandEffects.Start.
 func (c *Command) Finished(now time.Time, server string, r Result) {
+	// This comes first, because a halted command must not retry.
 	if r.Outcome == Busy && c.rollout.isHalted {
 		r.Outcome = Skipped
 	}
@@ -108,7 +113,7 @@ func (c *Command) Finished(now time.Time, server string, r Result) {
 
 func (c *Command) noteInstall(server string, r Result) {
 	t := c.target(server)
-	c.watch.nextAt = time.Time{}
+	c.watch.nextAt = time.Time{} // the next start waits for a look, so that is due now
 	isAway := r.Outcome == Unreachable || r.Outcome == InMaintenance
 	if isAway && len(c.options.Canaries) == 0 {
 		t.passedOver = &r // it catches up after the commit
@@ -121,6 +126,8 @@ func (c *Command) noteInstall(server string, r Result) {
 	replacedWorkingVersion, mayHaveInstalled := r.Outcome == OK && !r.WasDown, r.Outcome == Unknown && t.mayHave
 	t.needsUndo = replacedWorkingVersion || mayHaveInstalled
 	c.report(server, r)
+	// The first case that applies decides. mayPassOver precedes all that end the command. A failed
+	// revert precedes the other failures, because only it forbids the undo.
 	switch {
 	case r.Outcome == OK:
 		c.watch.changed = append(c.watch.changed, server)

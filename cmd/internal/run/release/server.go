@@ -100,6 +100,7 @@ type Server struct {
 	turnWait turnWait
 	uptime   uptime
 	// awaitsRecord drains a server that has started in maintenance, and may have missed a release.
+	// Only Observe changes it.
 	awaitsRecord bool
 
 	highestStart Stamp     // of the starts that commands have sent
@@ -108,13 +109,20 @@ type Server struct {
 	settledAt    time.Time // of the start, or the end of the last install or maintenance
 	announcedAt  time.Time // when the service was last seen announced as up
 	busyAt       time.Time // when Check.mayBeBusy was last seen
-	watchUntil   time.Time
+	watchUntil   time.Time // end of Announcement.Watched; Status and advance extend it
 	lastError    string
 	restoredIn   Stamp // see Status
 
-	failedCheck                           bool   // see Status
-	wantedWasDown                         bool   // here, before an install; see noteSuccess
-	rollback, failedVersion, servedDuring string // see Status
+	// fail sets failedVersion and failedCheck together, and noteSuccess clears only the version.
+	// See Status.
+	failedVersion string
+	failedCheck   bool
+	// wantedWasDown reports that the wanted version was down here before an install. runScript sets
+	// it, and noteSuccess clears it.
+	wantedWasDown bool
+	// rollback is Status.Rollback. awaitCheck sets it, and runScript and noteSuccess clear it.
+	rollback     string
+	servedDuring string // see Status; set together with servedAt in Observe
 
 	// wasBusy reports that the last script was that of a release, and began on a busy server.
 	wasBusy bool
@@ -140,9 +148,14 @@ func NewServer(now time.Time, stored State, random *rand.Rand) *Server {
 
 // Observe passes the current state of the host. The driver calls it before each other input.
 func (s *Server) Observe(now time.Time, h Host) {
+	// Up to its assignment below, s.host is the previous observation. The lines before it compare
+	// the two, and those after it need the new one.
+	//
 	// The drain counts from the first observation that no longer shows the service as up.
 	if h.Announced || s.host.Announced {
-		s.announcedAt, s.servedAt, s.servedDuring = now, now, cmp.Or(s.running(now), new(Notice)).Version
+		s.announcedAt = now
+		s.servedAt = now
+		s.servedDuring = cmp.Or(s.running(now), new(Notice)).Version
 	}
 	if h.Check.mayBeBusy() || s.host.Check.mayBeBusy() {
 		s.busyAt = now
@@ -154,7 +167,7 @@ func (s *Server) Observe(now time.Time, h Host) {
 	if s.isStillBusy() || hasJustRecovered {
 		s.uptime.excusedAt = h.Check.DownAt
 	}
-	s.uptime.observe(now, h.Check)
+	s.uptime.observe(now, h.Check) // after excusedAt, which it reads
 	if h.Maintenance {
 		// The operator may stop the service, and repair what has made installs fail.
 		s.settledAt, s.state.CutOff = now, 0
@@ -301,6 +314,7 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 	if s.storage.hasTried(s.stateToStore()) {
 		status.Stored, status.StoreError = s.storage.failure == "", s.storage.failure
 	}
+	// Each of the following texts replaces those before it.
 	if status.Behind {
 		status.LastError = cmp.Or(s.catchUp.waitsFor, s.lastError)
 	}
@@ -346,7 +360,9 @@ func (s *Server) highest(now time.Time) Stamp {
 	return highest(now, s.state.Record.stamp(), s.state.Installed, s.highestStart)
 }
 
-// health judges the service by the results of its check since the given time.
+// health judges the service by the results of its check since the given time. The first case that
+// applies decides. The reasons for a drain precede the check, because a drained server gets no
+// requests even if its check passes, and must not count as serving in the turn of another.
 func (s *Server) health(since time.Time) Health {
 	switch {
 	case s.host.Maintenance:
@@ -383,6 +399,7 @@ func (s *Server) Tick(now time.Time) ServerEffects {
 	} else {
 		s.returnTurn()
 	}
+	// The announcement and the state to store are computed last, so that they include this step.
 	e := s.effects
 	s.effects = ServerEffects{}
 	e.Announcement = s.Announcement(now)

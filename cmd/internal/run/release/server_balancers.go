@@ -58,9 +58,11 @@ func UnconfirmedBy(name string, refusal Result) Result {
 
 // confirmation is the wait of a job for the load balancers.
 type confirmation struct {
-	round       *round // nil unless questions are open
-	wasRefused  bool   // in that round
-	isReady     bool   // the wait before the turn has ended
+	round      *round // nil unless questions are open
+	wasRefused bool   // in that round
+	isReady    bool   // the wait before the turn has ended
+	// confirmedAt is when all load balancers last confirmed the drain, or zero. -drain counts from
+	// then, and a round that begins while it is set is the repeat; see awaitDrain.
 	confirmedAt time.Time
 }
 
@@ -127,7 +129,9 @@ func (s *Server) awaitReadiness(now time.Time) {
 	s.awaitTurn(now)
 }
 
-// awaitDrain lets the job go on when -drain has passed since the last confirmation.
+// awaitDrain lets the job go on when -drain has passed since the last confirmation. With load
+// balancers, it has three steps: a round of questions, the wait for -drain, and a repeat of the
+// round.
 func (s *Server) awaitDrain(now time.Time) {
 	j, c := s.job, &s.job.balancers
 	if j.mayBeBusy && !j.hasRun && s.host.Check.Failure == attempt.Hung {
@@ -161,9 +165,12 @@ func (s *Server) awaitDrain(now time.Time) {
 	case !c.round.isComplete():
 		s.askBalancers(now, j.since.Add(confirmationTimeout))
 	case isRepeat && !c.wasRefused && now.Sub(s.announcedAt) >= j.release.Drain:
+		// No load balancer has refused the repeat, and -drain has passed.
 		c.round = nil
 		j.enter(now, storing)
 	default:
+		// This is the first confirmation, or the server may have had requests since the last one.
+		// Either way, -drain begins now.
 		c.round, c.confirmedAt = nil, now
 	}
 }

@@ -70,7 +70,8 @@ const (
 	catchingUp
 )
 
-// phase is a step of an install. A revert goes back to draining.
+// phase is a step of an install. A revert goes back to draining. Phases are compared with < and >,
+// so the constants must stay in the order of the steps.
 type phase uint8
 
 const (
@@ -90,21 +91,28 @@ type job struct {
 	phase   phase
 	since   time.Time // start of the phase
 
-	round             *round
-	balancers         confirmation
-	isMarked, wasDown bool
-	skipsRevert       bool
-	mayBeBusy         bool // the server is down, and is marked only because of Check.mayBeBusy
-	hadLapsed         bool // before an undo or catch-up, the installed version has been down
+	round     *round // the questions for the turn; set by askForTurn
+	balancers confirmation
+	// isMarked reports that the job has a turn or asks for one, which the other servers see as
+	// Status.Marked. It changes only in the phase asking.
+	isMarked bool
+	// wasDown reports that the server got no requests when its drain began. awaitTurn sets it, or
+	// awaitDrain if a busy server turns out to hang.
+	wasDown bool
+	// skipsRevert reports that a revert would only bring back a version that was down. It is set
+	// in the same two places, and only for the kind releasing. Learn can clear it.
+	skipsRevert bool
+	mayBeBusy   bool // the server is down, and is marked only because of Check.mayBeBusy
+	hadLapsed   bool // before an undo or catch-up, the installed version has been down
 
-	hasRun       bool          // a script has begun
-	hasRunRecord bool          // that script installs the record
-	isReverting  bool          // the release of the command has failed
+	hasRun       bool          // a script has begun; stays set during a revert
+	hasRunRecord bool          // the last script installs the record
+	isReverting  bool          // the release of the command has failed; only fail sets it
 	target       Release       // of the last script
 	scriptTime   time.Duration // of that script
 	trial        trial
 	waitsFor     Result // in the phase checking; has no outcome
-	result       Result
+	result       Result // for the command; during a revert, the failure of its release
 }
 
 func (j *job) enter(now time.Time, p phase) { j.phase, j.since = p, now }
@@ -218,6 +226,9 @@ func (s *Server) ScriptEnded(now time.Time, failure string) {
 const WaitsForTurn = "its turn"
 
 // Progress describes the install in progress. waitsFor is empty in its first drain and script.
+//
+// The load balancer comes first, because a job also waits for one in the phase asking. A revert
+// precedes the later phases, because it passes through them again.
 func (s *Server) Progress() (hasRun bool, waitsFor string, cause FullCause) {
 	switch j := s.job; {
 	case j == nil:
@@ -304,6 +315,10 @@ func (s *Server) writeResult(now time.Time) (hasEnded bool, failure string) {
 
 // reconsider returns why the next script of the job must not start, or nil. It is called until the
 // last moment, because a maintenance or a later release can begin during the turn or the drain.
+//
+// The first case that applies decides, and its outcome tells the command what to do. Maintenance
+// therefore precedes the cases with Busy: the command passes over a server in maintenance, but
+// keeps asking a busy one. The last two cases must stay after the one for !j.installsRecord().
 func (s *Server) reconsider(now time.Time) *Result {
 	j := s.job
 	switch {
@@ -355,10 +370,14 @@ func (s *Server) runScript(now time.Time) {
 		s.restoredIn = j.release.Stamp
 	}
 	s.effects.Script = script
-	s.wantedWasDown = s.wantedWasDown || (j.wasDown && !s.state.Held && s.state.Version == s.state.wanted())
+	// beginScript replaces the version with Unfinished, so all that reads the version precedes it.
+	isWantedDown := j.wasDown && !s.state.Held && s.state.Version == s.state.wanted()
+	s.wantedWasDown = s.wantedWasDown || isWantedDown
 	s.wasBusy = (j.mayBeBusy || s.wasLatelyBusy(now)) && !j.wasDown && !j.installsRecord()
 	s.state.beginScript(j)
-	j.hasRun, j.hasRunRecord, s.rollback = true, j.installsRecord(), ""
+	j.hasRun = true
+	j.hasRunRecord = j.installsRecord()
+	s.rollback = ""
 	j.enter(now, running)
 	switch {
 	case j.kind == catchingUp:
@@ -395,6 +414,7 @@ func (s *Server) succeed(now time.Time) {
 	j := s.job
 	s.state.Version, s.state.Installed, s.state.KeepsTurn = j.target.Version, j.target.Stamp, false
 	s.state.confirmBuild()
+	// This can clear wantedWasDown, which the lease below depends on.
 	s.noteSuccess(j.target.Version)
 	// If the wanted version was down here, the new one may be the fix, and must not expire.
 	if j.target.Purpose == ForLease && !s.wantedWasDown {
@@ -421,9 +441,14 @@ func (s *Server) succeed(now time.Time) {
 // turn, because the command may have been killed.
 func (s *Server) fail(now time.Time, failure Result) {
 	j := s.job
-	s.lastError, s.failedVersion, s.failedCheck = j.target.Version+": "+failure.Detail, j.target.Version, failure.Outcome == Unhealthy
+	s.lastError = j.target.Version + ": " + failure.Detail
+	s.failedVersion = j.target.Version
+	s.failedCheck = failure.Outcome == Unhealthy
 	s.warn("failed to install %s", s.lastError)
+	// noteFailure does nothing once isReverting is set, so it comes first.
 	s.state.noteFailure(j)
+	// The three cases before that of releasing are its exceptions. Without the first, a failed
+	// revert would be reverted for ever.
 	switch {
 	case j.isReverting:
 		j.result.Revert = failure.Outcome

@@ -8,7 +8,8 @@ import (
 // storeInterval is the time between two attempts to store the same state, as on a full disk.
 const storeInterval = 5 * time.Second
 
-// State is what a server remembers across restarts of its agent.
+// State is what a server remembers across restarts of its agent. A new field is stored only if it
+// is added to storedService in package releasemember, and to the two conversions there.
 type State struct {
 	Record *Record // nil before the first commit
 	// Version is the installed version, Unfinished, or empty before the first script.

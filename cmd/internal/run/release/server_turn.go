@@ -146,6 +146,12 @@ func (s *Server) awaitTurn(now time.Time) {
 	if j.kind == catchingUp && j.round.hasAskedAll() {
 		objection = s.objection(j, others)
 	}
+	hasTurn := j.isMarked && others.serving >= plan.MinUp
+	needsNoServer := (!j.isMarked || j.mayBeBusy) && isOut
+	// The first case that applies decides. One reply is enough for the first two, so they need not
+	// wait. All others must stay after hasAskedAll, and each reason against an install must stay
+	// before the case that enters draining. The cases after that one decide whether a job without a
+	// turn waits or gives up.
 	switch {
 	case j.kind != catchingUp && others.highest.After(j.release.Stamp):
 		// A rollback has begun on another server, and must not wait for this release.
@@ -162,7 +168,7 @@ func (s *Server) awaitTurn(now time.Time) {
 		s.log("keeps %s, which is not committed, because all servers have it", s.state.Version)
 	case objection != "":
 		s.giveUp(now, Result{Outcome: Busy, Detail: objection})
-	case j.isMarked && others.serving >= plan.MinUp, (!j.isMarked || j.mayBeBusy) && isOut:
+	case hasTurn, needsNoServer:
 		// A busy server works and gets requests, so it drains, reverts and is undone like any other.
 		j.wasDown = isOut && !s.isBusy(j)
 		j.skipsRevert = j.kind == releasing && (j.wasDown || s.seemsDeadHere(others))
@@ -178,6 +184,7 @@ func (s *Server) awaitTurn(now time.Time) {
 		// It began without a mark, so the others may count on it. The next attempt marks it.
 		s.giveUp(now, Result{Outcome: Busy, Detail: "its service may have recovered"})
 	}
+	// giveUp may have ended the job.
 	if s.job == j && j.phase == asking {
 		s.effects.Ask = j.round.questions(now, Question{Have: s.state.Record.stamp()})
 	}
