@@ -80,7 +80,9 @@ func describeServing(servers []wire.ReleaseStatus) Line {
 	return linef("Serving now: %s", strings.Join(parts, "; "))
 }
 
-// fate says what the servers will do by themselves after a release that has not finished.
+// fate says what the servers will do by themselves after a release that has not finished. The first
+// case that applies decides. A version that is already wanted precedes the other cases, because
+// their texts assume that it is not committed.
 func (r Release) fate() []Line {
 	s := r.Summary
 	switch {
@@ -217,6 +219,9 @@ func (r Release) obstacle() string {
 
 // wayBack names the command that goes back. The version comes from replies that are not signed, so
 // the operator has to run it.
+//
+// The first case that applies decides. An unfinished rollback precedes each other offer, because
+// the operator has already chosen that version. A wanted version that has died is never offered.
 func (r Release) wayBack() Line {
 	s, wanted, fallback := r.Summary, r.wanted(), r.fallback()
 	isCommitted := s.Committed || (s.IsRollback && r.isWanted())
@@ -241,6 +246,9 @@ func (r Release) wayBack() Line {
 	return linef("The wanted version is still %s.", wanted)
 }
 
+// wayBackFromCommit offers the version before the wanted one. Each case before the default has a
+// reason to distrust that version, which its text names. Only the default calls the step a rollback
+// without a warning.
 func (r Release) wayBackFromCommit() Line {
 	later := r.afterEmergency()
 	if r.Summary.ExitStatus == release.ExitNotCommitted && !r.Summary.Cause.Interrupted {

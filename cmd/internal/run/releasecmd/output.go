@@ -52,7 +52,11 @@ func (o *releaseOutput) Started(member string) {
 func (o *releaseOutput) Progress(member, text string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if last := o.progress[member]; text != last && (text != progressTurn || !strings.HasPrefix(last, text)) {
+	last := o.progress[member]
+	// releaser.conclude appends the reason to progressTurn. runcmd.describeProgress returns exactly
+	// progressTurn during the next attempt.
+	wouldHideReason := text == progressTurn && strings.HasPrefix(last, progressTurn)
+	if text != last && !wouldHideReason {
 		o.progress[member] = text
 		o.observer.Progress(member, text)
 	}
@@ -106,7 +110,8 @@ func (o *releaseOutput) noteUnanswered(server string, unanswered bool) {
 	o.details[server] = details
 }
 
-// noteDetails keeps the signer, the duration and the output for the next report of a server.
+// noteDetails keeps the signer, the duration and the output for the next report of a server. It
+// replaces all earlier details, including that of noteUnanswered.
 func (o *releaseOutput) noteDetails(server string, details runcmd.Result) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -116,8 +121,9 @@ func (o *releaseOutput) noteDetails(server string, details runcmd.Result) {
 func (o *releaseOutput) report(report release.Report) {
 	o.mu.Lock()
 	r := o.details[report.Server]
+	// A later report of the server must not repeat the output.
 	o.details[report.Server] = runcmd.Result{Signer: r.Signer, ExitStatus: r.ExitStatus, Duration: r.Duration, Cause: r.Cause}
-	o.mu.Unlock()
+	o.mu.Unlock() // Finished locks it again
 	r.Run, r.Member, r.Outcome, r.Detail = o.id, report.Server, report.Outcome, report.Detail
 	cause := report.Cause.Cause
 	cause.MayGoOn, cause.Unanswered = r.Cause.MayGoOn, r.Cause.Unanswered

@@ -36,10 +36,11 @@ type releaser struct {
 	intent    intent // zero until the survey has ended
 	bypass    *bypass
 
+	// Other goroutines reach the machine, signer and cancels only through inputs; see post.
 	inputs  chan func(now time.Time)
 	ended   chan struct{} // closed when no more inputs are taken
 	tasks   sync.WaitGroup
-	listAt  time.Time
+	listAt  time.Time                     // when the member list is due; zero means immediately
 	cancels map[string]context.CancelFunc // of the starts in progress, by server
 	record  []byte                        // nil until the commit is signed
 }
@@ -47,6 +48,8 @@ type releaser struct {
 func (r *releaser) run(ctx context.Context) (Summary, error) {
 	r.inputs, r.ended, r.cancels = make(chan func(time.Time)), make(chan struct{}), make(map[string]context.CancelFunc)
 	ctx, abort := context.WithCancel(ctx)
+	// These run in reverse order. The wait comes last, because a task returns only after abort has
+	// ended its request, and ended has released its post.
 	defer r.tasks.Wait()
 	defer close(r.ended)
 	defer abort()
@@ -128,6 +131,8 @@ func (r *releaser) post(input func(now time.Time)) {
 	}
 }
 
+// apply carries out the effects. The notice comes first, and the cancels precede the reports,
+// because the output can block. The cancels also precede the starts, which they must not hit.
 func (r *releaser) apply(ctx context.Context, e release.CommandEffects) {
 	if notice := r.machine.Notice(); notice != nil {
 		notice.Signer = r.signer
@@ -232,7 +237,7 @@ func (r *releaser) start(ctx context.Context, s release.Start) {
 	// The start limits only the script. The context also limits the checks and a revert, but
 	// leaves time for -healthy-for after both scripts.
 	ctx, end := context.WithTimeout(ctx, cmp.Or(s.Timeout, wire.DurationMax)+2*r.options.HealthyFor)
-	var isInScript bool // by the last reply
+	var isInScript bool // by the last reply; needs no lock, because run calls the function below
 	run, cancel := r.session.Start(ctx, s, r.balancers.departed(), func(answer *wire.Reply) {
 		r.waits.noteReply(s.Server, answer)
 		isInScript = answer.State == wire.StateRunning || answer.Reverts

@@ -35,7 +35,8 @@ type installer struct {
 	hasHandler atomic.Bool
 	preflights preflights
 
-	// mu may be taken while the lock of runmember.Server is held, but not the other way round.
+	// mu may be taken while the lock of runmember.Server is held, but not the other way round. That
+	// also holds for Releases.mu. The announcer and the checks take their locks while mu is held.
 	mu          sync.Mutex
 	machine     *release.Server
 	timer       *time.Timer    // of the next step; nil before the first
@@ -69,7 +70,9 @@ func (i *installer) configure(hasHandler bool) {
 	i.step(func(now time.Time) { i.verifyAt = now })
 }
 
-// step calls input, which may use the machine, and then carries out the effects.
+// step calls input, which may use the machine, and then carries out the effects. It holds mu
+// throughout, so neither input nor an effect may block or call step. Such work gets a goroutine,
+// which passes its result in a further step.
 func (i *installer) step(input func(now time.Time)) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -131,6 +134,8 @@ func (i *installer) observe(now time.Time) {
 		if c.Reason != "" {
 			h.Check.Problem, h.Check.Paused = runmember.DescribeCheck(c), c.Paused
 		}
+		// Status.Drain is the first reason that applies: maintenance, a run, and then a release.
+		// The machine knows its own two reasons, so any other one is that of a run.
 		if c.Drain != c.Maintenance && c.Drain != release.DrainReason && c.Drain != release.HoldReason {
 			// A run has drained the service. Its script and an install must not restart it
 			// together.
@@ -163,6 +168,7 @@ func otherServers(view *agent.View, service string) (servers []release.Member) {
 
 func (i *installer) apply(e release.ServerEffects) {
 	r := i.releases
+	// The announcement comes first, because the other effects rely on its drain.
 	r.announcer.Announce(i.service, e.Announcement)
 	for _, line := range e.Log {
 		level := journal.Info
@@ -184,6 +190,7 @@ func (i *installer) apply(e release.ServerEffects) {
 		i.startScript(*e.Script)
 	}
 	if e.Finished != nil {
+		// Only a job of a command is finished this way, and start has set i.install for it.
 		i.install.finish(*e.Finished)
 		i.install = nil
 	}

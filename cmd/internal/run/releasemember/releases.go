@@ -121,6 +121,8 @@ func (i *installer) answer(q *wire.Request) *wire.Reply {
 		i.step(func(now time.Time) { i.machine.Notify(now, *q.Notice) })
 	}
 	status, record := i.status(q.PassAgeMax)
+	// answer points to status, so the following assignments shorten the reply. A new field that
+	// idle servers need from each other must be added to the second case.
 	answer := &wire.Reply{State: wire.OK, Status: &status}
 	switch {
 	case q.Notice != nil:

@@ -68,6 +68,7 @@ func (r *runner) run(ctx context.Context) error {
 	endWatch := r.watch.start()
 	r.takeTurns(&wg)
 	wg.Wait()
+	// The watch ends after all turns, because its last examination covers every member that is ok.
 	err = endWatch()
 
 	err = cmp.Or(r.caller.Failure(), r.signing.failure(), err)
@@ -211,10 +212,14 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 	}
 	r.barrier.runner = r
 	for _, t := range r.targets {
+		// The room is taken here, and not in the goroutine, so that members get room in their
+		// order.
 		room <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-room }()
 			<-t.prepared
+			// Only survey and confirm can have finished t so far, and both have ended, so this
+			// needs no lock.
 			if t.finished || r.starting.Err() != nil {
 				return
 			}

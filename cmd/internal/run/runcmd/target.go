@@ -39,7 +39,7 @@ type target struct {
 	signer             string
 	challenged         time.Time     // when the last prepare had its reply
 	announced          bool          // Observer.Started was called
-	start              *wire.Request // the only one that is ever signed for this member
+	start              *wire.Request // nil until signed; the only one for this member
 	uncertain          bool          // start was sent without a reply, so it may still arrive
 	cancelled          bool          // a cancel was signed
 	working            []string      // wire.Reply.Working of the last prepare
@@ -160,6 +160,7 @@ func whileBusy(ctx context.Context, try func(last bool) *wire.Reply) *wire.Reply
 // if the member reports that the run has ended during its drain.
 func (t *target) takeTurn() *wire.Reply {
 	r := whileBusy(t.runner.starting, t.tryStart)
+	// The cases for uncertain come first, because the third passes a refusal on as it is.
 	switch {
 	case t.uncertain && r.State == wire.Unreachable:
 		// A start without a reply may have run the script, for example before the agent restarted.
@@ -201,7 +202,9 @@ func (t *target) tryStart(last bool) *wire.Reply {
 	return answer.Reply
 }
 
-// authorizeStart sets t.start, or returns why the member does not start.
+// authorizeStart sets t.start, or returns why the member does not start. It returns nil only in the
+// first case. The command must never sign a second start for a member, because the script could
+// then run twice.
 func (t *target) authorizeStart(last bool) *wire.Reply {
 	r := t.runner
 	q := t.newPrepare()
@@ -236,6 +239,8 @@ func (t *target) follow(last *wire.Reply) *wire.Reply {
 	r := t.runner
 	q := t.newRequest(wire.StepWait)
 	q.Challenge = t.start.Challenge
+	// deadline is the end of Command.Timeout, and is zero until a reply shows the script running.
+	// next is the earliest start of the next poll, in case the member replies without delay.
 	var deadline, next time.Time
 	for backoff := caller.BackoffMin; ; backoff = min(2*backoff, r.caller.BackoffMax) {
 		hasOutput := t.takeOutput(last)

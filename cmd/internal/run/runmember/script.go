@@ -50,6 +50,9 @@ func (s *Server) start(in *incoming) *wire.Reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
+	// The order is the rule. A repeated start precedes the following refusals, because its script
+	// has started, even if the challenge has expired or the key was removed since. The lookup and
+	// launch share one hold of mu, so that two concurrent starts cannot both launch.
 	switch {
 	case s.ledger.records[in.key()] != nil:
 		// The reply to the first start was lost. The script must not run twice.
@@ -156,6 +159,8 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		result.Output, result.Omitted = r.slot.Output()
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		// The slot is released and the run finished under one hold of mu. Otherwise the next start
+		// could find the handler free, but this run still in progress, or the reverse.
 		r.slot.Release()
 		if result.State != wire.Skipped {
 			s.counts[result.State]++

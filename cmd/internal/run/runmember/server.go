@@ -38,6 +38,9 @@ type Server struct {
 	signersFile atomic.Pointer[string]
 	services    atomic.Pointer[runhost.Services] // may be nil
 
+	// mu guards the following fields, and the records in the ledger. Methods of scripts, releases
+	// and checks are called while it is held, so those must not call back into a method that locks
+	// it.
 	mu       sync.Mutex
 	ledger   ledger
 	routines routines

@@ -17,6 +17,8 @@ const CheckInterval = 2 * time.Second
 
 // service simulates a service of a host, and its check. The payload of a script is its next
 // release. It outlives the agents of its host.
+//
+// It repeats the rules of check.Monitor, and must be changed with them.
 type service struct {
 	Mu        sync.Mutex
 	Releases  []Deployed // the last one is installed
@@ -102,6 +104,7 @@ func (s *service) record(passed, isFirst bool) {
 	if passed == c.Up {
 		s.against = 0
 	}
+	// These numbers are attempt.PassesToUp and attempt.FailuresToDown.
 	if isFirst || (passed && s.against == 2) || s.against == 3 {
 		c.Up, s.against = passed, 0
 	}
@@ -148,7 +151,9 @@ func (s *service) IsDrained() bool {
 }
 
 // Services are those of one host. A payload such as "api-v1" is a release of the service api, and
-// any other one of the first service. It implements runlink.Services.
+// any other one of the first service. It implements runhost.Services.
+//
+// The services must be in the order of serviceNames, because the methods find them by index.
 type Services []*service
 
 func NewService(name string) *service {
@@ -292,7 +297,7 @@ func (w *World) DrainOnly(release string) *Trial {
 	return c
 }
 
-// DrainFunc is a runlink.Services that calls itself for each drain, and has no checks to repeat.
+// DrainFunc is a runhost.Services that calls itself for each drain, and has no checks to repeat.
 type DrainFunc func() (endDrain func(), err error)
 
 func (f DrainFunc) Drain(_, _ string) (func(), error) { return f() }

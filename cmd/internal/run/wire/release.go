@@ -26,6 +26,9 @@ const (
 
 // ReleaseTerms is the part of a manifest that only releases have. All of it is signed, because
 // servers follow it long after the command has ended.
+//
+// Only the fields in releaseHead are signed. Stored records are verified again, so the bytes for
+// existing terms must never change.
 type ReleaseTerms struct {
 	Stamp, Time             int64 // milliseconds; Time is the clock of the command
 	Batch, MinUp            int32
