@@ -178,6 +178,16 @@ func (s *state) census() *census {
 	return c
 }
 
+// The columns of the table of members, from left to right. The tags follow them.
+const (
+	statusColumn = iota
+	nameColumn
+	addressColumn
+	ageColumn
+	causeColumn
+	columnCount
+)
+
 // memberLines returns a table of members. If there are too many, the last line has the number of
 // the others.
 func memberLines(members []*member, space size, now time.Time) []line {
@@ -192,21 +202,27 @@ func memberLines(members []*member, space size, now time.Time) []line {
 	rows := make([][]span, len(members))
 	for i, m := range members {
 		status := condition(m.Member)
-		rows[i] = []span{{display.Printable(status), statusStyles[status]}, {display.Printable(m.Name), bold},
-			{display.Address(m.Member), plain}, {age(m.since, now), plain}, {truncate(outageText(m.Member), causeMax), statusStyles[status]}}
+		rows[i] = []span{
+			statusColumn:  {display.Printable(status), statusStyles[status]},
+			nameColumn:    {display.Printable(m.Name), bold},
+			addressColumn: {display.Address(m.Member), plain},
+			ageColumn:     {age(m.since, now), plain},
+			causeColumn:   {truncate(outageText(m.Member), causeMax), statusStyles[status]},
+		}
 		if m.earlier {
-			rows[i][3].text = ">" + rows[i][3].text
+			rows[i][ageColumn].text = ">" + rows[i][ageColumn].text
 		}
 		if m.failure != nil {
-			rows[i][4].text = truncate(display.Printable(m.failure.Summary()), causeMax)
+			rows[i][causeColumn].text = truncate(display.Printable(m.failure.Summary()), causeMax)
 		}
 	}
 	widths := columnWidths(rows, space.width)
 	var lines []line
 	for i, m := range members {
-		l := line{{pad(rows[i][0].text, widths[0]), rows[i][0].style}}
-		for column, cell := range rows[i][1:] {
-			if size := widths[column+1]; size > 0 {
+		status := rows[i][statusColumn]
+		l := line{{pad(status.text, widths[statusColumn]), status.style}}
+		for column := nameColumn; column < columnCount; column++ {
+			if cell, size := rows[i][column], widths[column]; size > 0 {
 				l = append(l, span{gap + pad(truncate(cell.text, size), size), cell.style})
 			}
 		}
@@ -222,30 +238,32 @@ func memberLines(members []*member, space size, now time.Time) []line {
 }
 
 // columnWidths returns the widths of the columns for status, name, address, age and cause. A narrow
-// window has no address, and then no cause and no age.
+// window has no address, and then no cause and no age. An omitted column has the width 0.
 func columnWidths(rows [][]span, width int) []int {
-	widths := make([]int, 5)
+	widths := make([]int, columnCount)
 	for _, row := range rows {
 		for column, cell := range row {
 			widths[column] = max(widths[column], cells(cell.text))
 		}
 	}
 	room := func() int { // for the name
-		free := width - widths[0]
-		for _, w := range widths[2:] {
+		free := width - widths[statusColumn]
+		for _, w := range widths[addressColumn:] {
 			if w > 0 {
 				free -= w + len(gap)
 			}
 		}
 		return free - len(gap)
 	}
-	if room() < min(widths[1], nameWithAddress) {
-		widths[2] = 0
+	if room() < min(widths[nameColumn], nameWithAddress) {
+		widths[addressColumn] = 0
 	}
-	for column := 4; column >= 3 && room() < min(widths[1], nameWithAge); column-- {
-		widths[column] = 0
+	for _, column := range []int{causeColumn, ageColumn} {
+		if room() < min(widths[nameColumn], nameWithAge) {
+			widths[column] = 0
+		}
 	}
-	widths[1] = min(widths[1], max(room(), 1))
+	widths[nameColumn] = min(widths[nameColumn], max(room(), 1))
 	return widths
 }
 
