@@ -69,17 +69,20 @@ var reachKeys = []string{"bind", "advertise", "interface", "encrypt_cipher"}
 
 // changedConfig returns the findings about settings on disk that the agent does not use.
 // keepsAddress reports that "advertise" in loaded stands for the address that the agent has now.
-func changedConfig(applied, loaded config.Config, mayReload, mayRestart, keepsAddress bool) (checks []doctor.Check) {
+func changedConfig(applied, loaded config.Config,
+	mayReload, mayRestart, keepsAddress bool) []doctor.Check {
 	loaded.EncryptKey = applied.EncryptKey // see keysAfterRestart
 	reload, restart := applied.Changes(loaded)
-	add := func(keys []string, isSafe bool, remedy string) {
+	findingsFor := func(keys []string, isSafe bool, remedy string) []doctor.Check {
+		if len(keys) == 0 {
+			return nil
+		}
 		if !isSafe {
 			remedy = "start with the other findings about the configuration and keys, then run serf doctor again"
 		}
-		if len(keys) > 0 {
-			checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Remedy: remedy,
-				Text: "the configuration has changed, but the agent still uses the old values for: " + strings.Join(keys, ", ")})
-		}
+		const text = "the configuration has changed, but the agent still uses the old values for: "
+		return []doctor.Check{{ID: "config", Result: doctor.Warn, Remedy: remedy,
+			Text: text + strings.Join(keys, ", ")}}
 	}
 	reloadRemedy, restartRemedy := "reload the agent: systemctl reload serf, or send it SIGHUP", "restart the agent, or undo the change"+restartsHere
 	changesLabel := slices.Contains(reload, "cluster_label") || slices.Contains(reload, "cluster_label_mode")
@@ -93,16 +96,16 @@ func changedConfig(applied, loaded config.Config, mayReload, mayRestart, keepsAd
 	if changesReach {
 		restartRemedy = "whether the members can talk to this agent after a restart was not tested; see the manual: reference/doctor.md#addresses" + restartsHere
 	}
-	add(reload, mayReload, reloadRemedy)
-	add(restart, mayRestart, restartRemedy)
+	forReload := findingsFor(reload, mayReload, reloadRemedy)
+	forRestart := findingsFor(restart, mayRestart, restartRemedy)
 	var untested []doctor.Check
 	if changesLabel && mayReload {
-		untested = append(untested, checks[0])
+		untested = append(untested, forReload...)
 	}
 	if changesReach && mayRestart {
-		untested = append(untested, checks[len(checks)-1])
+		untested = append(untested, forRestart...)
 	}
-	return append(checks, asRisks(untested...)...)
+	return slices.Concat(forReload, forRestart, asRisks(untested...))
 }
 
 const seeLabels = "see the manual: joining.md#add-a-label-to-a-running-cluster"
@@ -174,6 +177,7 @@ func (l listener) try() (err error) {
 // unusableAddresses returns a finding for each key whose new address an agent could not open after
 // it has closed the current ones.
 func unusableAddresses(current, next []listener) (checks []doctor.Check) {
+	// One finding is enough for a key. listeners returns the sockets of a key next to each other.
 	failed := ""
 	for i, l := range next {
 		if l.key == failed {
@@ -185,7 +189,9 @@ func unusableAddresses(current, next []listener) (checks []doctor.Check) {
 		} else if !slices.Contains(current, l) {
 			err = l.try()
 		}
-		if err != nil && (!sockerr.InUse(err) || !slices.ContainsFunc(current, l.overlaps)) {
+		// The running agent may itself hold the port, and frees it when it stops.
+		isOwnPort := err != nil && sockerr.InUse(err) && slices.ContainsFunc(current, l.overlaps)
+		if err != nil && !isOwnPort {
 			failed = l.key
 			checks = append(checks, doctor.Check{ID: "config", Result: doctor.Fail,
 				Text:   fmt.Sprintf("the next start would fail because of %s: %v", l.key, err),

@@ -18,6 +18,7 @@ import (
 func (s *configSource) fillSecrets(c *config.Config) ([]config.Warning, error) {
 	texts, err := s.secrets.Fill(c)
 	return config.AsWarnings(texts...), addHints(err, func(part error) string {
+		// Secrets.find names the key of the file in its error. A token file gets no such hint.
 		if _, isBinary := errors.AsType[*file.TextError](part); isBinary && strings.Contains(part.Error(), "'encrypt_key_file'") {
 			return keyhint.Raw(reread(c.EncryptKeyFile))
 		}
@@ -48,6 +49,10 @@ func withKeyHints(err error, c config.Config) error {
 	return addHints(err, func(part error) string {
 		_, isNotBase64 := errors.AsType[base64.CorruptInputError](part)
 		isBadKey := isNotBase64 || errors.Is(part, envelope.ErrKeySize)
+		// The errors about a key have the same types wherever the key comes from, so only their
+		// texts tell the keyring file from the configured key. These texts are those of HashiCorp
+		// Serf, and never change. Packages agent and keystore have those about the keyring, and
+		// package config has the others.
 		switch text := part.Error(); {
 		case strings.Contains(text, "Failed to decode keyring file"):
 			if hint := keyhint.Raw(reread(c.KeyringFile)); hint != "" {

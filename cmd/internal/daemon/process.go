@@ -29,14 +29,18 @@ import (
 	"serf/cmd/internal/run/releasemember"
 )
 
-// agentProcess is one run of "serf agent".
+// agentProcess is one run of "serf agent". configure and start set most fields once, and other
+// goroutines then read them without a lock. So start must set a field before it opens the first
+// listener whose requests use that field.
 type agentProcess struct {
 	command Command
 	out     *console
 
-	source   configSource
-	config   config.Config                 // of the last reload
-	applied  atomic.Pointer[config.Config] // copy of config for the doctor
+	source configSource
+	config config.Config // of the last reload
+	// applied is a copy of config for other goroutines, such as the doctor's. A reload changes
+	// config without a lock, and must then replace applied.
+	applied  atomic.Pointer[config.Config]
 	resolved config.Resolved
 	reload   reload
 
@@ -197,6 +201,9 @@ func (a *agentProcess) start() error {
 	for _, w := range a.setupWarnings(os.Geteuid()) {
 		a.log.Printf(journal.Warn, w.component, "%s", w.line())
 	}
+	// RPC follows DNS, because its statistics read a.dns. HTTP and the metrics use a.server, and
+	// HTTP also a.doctor, both of which serveRPC sets. A new part must also be closed in abortStart
+	// and in stop.
 	if err := a.startDiscovery(); err != nil {
 		a.abortStart()
 		return fmt.Errorf("Error starting mDNS listener: %w", err)
@@ -252,6 +259,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	cfg.OnGarbage, cfg.SharesValues = collectGarbage, true
 	collectOften()
 	cfg.OnReplaced = func() { a.replaced.Store(true) }
+	// The checks precede the member, because they filter its first tags.
 	a.checks = check.New(a.log)
 	a.setChecks()
 	// The file comes first, because a server that it holds must not be announced as up.
@@ -313,7 +321,7 @@ func (a *agentProcess) stop() {
 	a.cancel()
 	a.discovery.Close()
 	a.dns.Close()
-	a.metrics.Collect()
+	a.metrics.Collect() // while the member still responds
 	_ = a.server.Close()
 	if server := a.web.server.Load(); server != nil {
 		_ = server.Close()
@@ -324,6 +332,8 @@ func (a *agentProcess) stop() {
 	_ = a.agent.Shutdown()
 	a.checks.Close()
 	a.stopHandlers()
+	// The metrics outlast the handlers, whose runs they measure. The wait comes after the cancel
+	// and the closing of the servers, which end the goroutines in wg.
 	a.metrics.Close()
 	a.wg.Wait()
 	a.flushLog()

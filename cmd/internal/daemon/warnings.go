@@ -134,7 +134,8 @@ func (a *agentProcess) ignoredKey() string {
 		return ""
 	}
 	const remedy = "write the cluster's newest key to the key file; " +
-		"if (and only if) that key is not in the keyring file, rename the keyring file and restart the agent"
+		"if (and only if) that key is not in the keyring file, " +
+		"rename the keyring file and restart the agent"
 	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; %s", a.config.KeyringFile, remedy)
 }
 

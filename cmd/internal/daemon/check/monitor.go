@@ -35,11 +35,16 @@ type Monitor struct {
 	wg      sync.WaitGroup
 	results chan struct{} // wakes Open after a result
 
+	// mu guards the following fields, and the services. The agent's event loop locks it in Apply,
+	// so no method may wait for that loop while it holds mu; see announceLater.
+	//
+	// service.halt, reset and follow can end the attempts of a check. Their caller must call resume
+	// before it releases mu, otherwise the check stays stopped.
 	mu       sync.Mutex
-	agent    *agent.Agent // nil before Start
-	host     netip.Addr   // the advertised address until Start
-	opened   bool
-	tags     map[string]string
+	agent    *agent.Agent      // nil before Start
+	host     netip.Addr        // the advertised address until Start
+	opened   bool              // Open was called; no attempt begins before that
+	tags     map[string]string // as they were set, before Apply has changed them
 	interval time.Duration
 	services map[string]*service
 	drains   []*drain // those that have not ended, oldest first
@@ -84,7 +89,7 @@ func (m *Monitor) Set(checks []Check, interval time.Duration) {
 			s.follow(m.tags)
 		}
 		m.services[c.name] = s
-		delete(old, c.name)
+		delete(old, c.name) // only the removed services remain in old
 	}
 	for _, s := range old {
 		s.halt()
@@ -177,6 +182,7 @@ func (m *Monitor) Apply(tags map[string]string) map[string]string {
 			announced[s.key] = tags[portKey]
 		}
 	}
+	// The tags of deploys come first, because addTag omits those that no longer fit.
 	m.addDeploys(announced)
 	m.addVersions(announced)
 	m.resume()
@@ -196,6 +202,7 @@ func (m *Monitor) Statuses() []Status {
 
 // Close ends all checks and kills their programs. The announced tags stay as they are.
 func (m *Monitor) Close() {
+	// cancel needs mu, so that resume and announceLater cannot add to wg during the wait below.
 	m.mu.Lock()
 	m.cancel()
 	services := slices.Collect(maps.Values(m.services))
@@ -205,6 +212,7 @@ func (m *Monitor) Close() {
 	defer cancel()
 	for _, s := range services { // programs would survive the exit of this process
 		for _, l := range []lane{s.lane, s.lateLane} {
+			// An empty attempt waits until the previous one has left the lane.
 			_ = l.within(ctx, procgroup.EndTimeout, false, func(context.Context) Result { return Result{} })
 		}
 	}
@@ -268,7 +276,8 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if ctx.Err() != nil {
-		// The attempt was aborted, or has tested a previous port, check or release.
+		// The attempt was aborted, or has tested a previous port, check or release. halt runs
+		// with mu held, so this test is reliable only here.
 		return false
 	}
 	result = s.resolve(result)
@@ -280,6 +289,7 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 	if failure == nil {
 		s.passedWith = result.Redirect
 	}
+	// record changes s.held and s.status.Up, so the next lines precede it.
 	wasHeld := s.held
 	if failure != nil && s.status.Up && m.intervalOf(s) < m.interval {
 		s.hurriedAt = time.Now()

@@ -82,9 +82,12 @@ type service struct {
 	// key is that of the announced tag. It is empty from the end of a pause to the first result,
 	// so that a service that returns is announced once, and only if it was tested.
 	key     string
-	settled bool   // there was a result since the check or its port has changed
-	against int    // results in a row that contradict status.Up
-	held    *drain // this drain has ended, and the service stays down until an attempt passes
+	settled bool // there was a result since the check or its port has changed
+	against int  // results in a row that contradict status.Up
+	// held is a drain that has ended. The service stays down until an attempt passes and the check
+	// is up; only record then clears it. An empty drain keeps the service down without showing a
+	// deploy.
+	held *drain
 	// hurriedAt is when the service, while up, last failed an attempt that a command had sped up.
 	hurriedAt time.Time
 	// passedWith is the redirect of the last attempt that passed. It is empty if that had none.
@@ -125,7 +128,7 @@ func newService(c Check) *service {
 	}
 }
 
-// halt ends the attempts.
+// halt ends the attempts, until Monitor.resume. The result of one in progress is ignored.
 func (s *service) halt() {
 	if s.stop != nil {
 		s.stop()
@@ -134,7 +137,8 @@ func (s *service) halt() {
 	}
 }
 
-// reset makes the next result count immediately. The announced tag stays until then.
+// reset makes the next result count immediately. The announced tag stays until then, so it
+// must keep key and held.
 func (s *service) reset() {
 	s.halt()
 	s.settled = false

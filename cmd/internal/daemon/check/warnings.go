@@ -17,21 +17,24 @@ import (
 // what was meant. It does not wait long for a hung disk, and then returns a warning that wraps
 // diskwait.ErrHung.
 func (c Check) Warnings(tags map[string]string) (warnings []error) {
+	warn := func(format string, args ...any) {
+		warnings = append(warnings, fmt.Errorf(format, args...))
+	}
 	if c.port(tags) == 0 {
-		warnings = append(warnings, fmt.Errorf("check %q is paused %s", c.name, c.pauseReason(tags)))
+		warn("check %q is paused %s", c.name, c.pauseReason(tags))
 	}
 	mistake := c.pathMistake()
 	if c.command != "" {
 		mistake = procgroup.Mistake(c.command)
 		err, diskErr := diskwait.Look("check "+c.command, func() error { return checkCommand(procgroup.Words(c.command)) })
 		if diskErr != nil {
-			warnings = append(warnings, fmt.Errorf("cannot check the program of check %q: %w", c.name, diskErr))
+			warn("cannot check the program of check %q: %w", c.name, diskErr)
 		} else if err != nil {
-			warnings = append(warnings, fmt.Errorf("check %q cannot run: %w", c.name, err))
+			warn("check %q cannot run: %w", c.name, err)
 		}
 	}
 	if mistake != "" {
-		warnings = append(warnings, fmt.Errorf("check %q: %s", c.name, mistake))
+		warn("check %q: %s", c.name, mistake)
 	}
 	return warnings
 }

@@ -71,7 +71,8 @@ func (c Config) ReadOnlyFiles() []Warning {
 		name := keyNamed(f.key).displayName()
 		find := func() []Warning {
 			if err := file.CheckReplace(f.path); err != nil {
-				return AsWarnings(fmt.Sprintf("%s cannot be written, so %s: %v", name, f.effect, err))
+				text := fmt.Sprintf("%s cannot be written, so %s: %v", name, f.effect, err)
+				return AsWarnings(text)
 			}
 			return nil
 		}

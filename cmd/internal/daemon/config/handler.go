@@ -38,7 +38,8 @@ func (c Config) HandlerWarnings() []Warning {
 			return nil
 		})
 	}
-	return append(unique(allWarnings("event handlers", looks)), AsWarnings(c.signersWarnings()...)...)
+	warnings := unique(allWarnings("event handlers", looks))
+	return append(warnings, AsWarnings(c.signersWarnings()...)...)
 }
 
 // checkHandlers checks the event handlers and their options.

@@ -157,8 +157,14 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings, misnamed []s
 		name, path := e.Name(), filepath.Join(dir, e.Name())
 		isPath := func(p string) bool { return sameFile(p, path) }
 		_, isRead := slices.BinarySearch(read, path)
-		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".example") || isRead || isOwn(path) ||
-			slices.ContainsFunc(paths, isPath) || bytes.Contains(settings, []byte("/"+name)) || bytes.Contains(settings, []byte(`"`+name)) {
+		isSetAside := strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".example")
+		if isSetAside || isRead || isOwn(path) || slices.ContainsFunc(paths, isPath) {
+			continue
+		}
+		// A setting may name the file, such as a key file or the script of a handler.
+		endsPath := bytes.Contains(settings, []byte("/"+name))
+		beginsValue := bytes.Contains(settings, []byte(`"`+name))
+		if endsPath || beginsValue {
 			continue
 		}
 		looksLikeConfig := slices.ContainsFunc(configSuffixes, func(s string) bool { return strings.HasSuffix(strings.ToLower(name), s) })

@@ -222,7 +222,8 @@ func joinMistakes(name, addr string) []Warning {
 		return nil
 	}
 	if mistake := addrlist.Mistake(addr); mistake != "" {
-		return warningsOf(fmt.Errorf("'%s': %s is invalid: %s", name, addrlist.Describe(addr), mistake))
+		text := fmt.Sprintf("'%s': %s is invalid: %s", name, addrlist.Describe(addr), mistake)
+		return AsWarnings(text)
 	}
 	source, isLocal := addrlist.ParseSource(addr)
 	if !isLocal || source.IsProgram() {

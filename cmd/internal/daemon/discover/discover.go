@@ -81,7 +81,7 @@ func Start(cfg Config, agent Agent) (*Discovery, error) {
 	if err := checkInterface(cfg.Interface); err != nil {
 		return nil, err
 	}
-	for i, disabled := range []bool{cfg.DisableIPv4, cfg.DisableIPv6} {
+	for i, disabled := range []bool{cfg.DisableIPv4, cfg.DisableIPv6} { // as in families
 		if !disabled {
 			d.listeners = append(d.listeners, &listener{family: families[i]})
 		}
@@ -131,6 +131,7 @@ func (d *Discovery) listen() error {
 	if len(errs) < len(d.listeners) {
 		return nil
 	}
+	// All listeners have failed, so errs has one error for each, in their order.
 	for i, l := range d.listeners {
 		d.log.Printf(journal.Debug, component, "%s is not available: %v", l.family.name, errs[i])
 	}

@@ -34,6 +34,7 @@ type family struct {
 	sendOn func(c net.PacketConn, on *net.Interface) error
 }
 
+// families has IPv4 first and IPv6 second. Start relies on this order.
 var families = []family{
 	{
 		name: "IPv4", network: "udp4",

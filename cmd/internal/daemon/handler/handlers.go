@@ -30,14 +30,18 @@ type Handlers struct {
 	shell   shell
 	run     func(context.Context, runRequest) runResult // runScript, except in tests
 
-	mu            sync.Mutex
-	queues        []*queue // in the order of the configuration
+	// mu guards the fields up to lastValueTurn, and all queues. Whatever lets a waiting job begin
+	// must call dispatch before it releases mu, because no goroutine polls the queues.
+	mu sync.Mutex
+	// queues is in the order of the configuration. Arrivals share the slice as offeredTo, so Set
+	// makes a new one, and nothing changes it in place.
+	queues        []*queue
 	removedQueues []*queue // removed by Set, but not empty yet
 	lastEvent     uint64   // number of the last arrival
 	// awaitedJobs is the number of jobs that have an overdueTimer. Handlers that take turns begin
 	// only while it is 0. An early start can raise it above 1.
 	awaitedJobs int
-	closed      bool
+	closed      bool          // no further event is accepted; the waiting ones may still run
 	doubtTimer  *time.Timer   // nil unless failed runs wait for the end of a doubt
 	changed     chan struct{} // closed when the queues change; nil unless AwaitUserEvents waits
 	// valueText returns the latest text of a value. It is nil until the agent knows the values.
@@ -122,6 +126,7 @@ func (h *Handlers) Set(handlers []Handler, o Options) {
 		h.queues = append(h.queues, old[i])
 		old = slices.Delete(old, i, i+1)
 	}
+	// Only the removed handlers remain in old. handOver needs them marked, and in removedQueues.
 	for _, q := range old {
 		q.isRemoved = true
 	}
@@ -189,6 +194,7 @@ func (h *Handlers) Close(ctx context.Context) {
 	h.stopAccepting()
 	done := make(chan struct{})
 	go func() {
+		// This includes the waiting events, because each job starts the next before it ends.
 		h.runs.Wait()
 		close(done)
 	}()
@@ -225,6 +231,7 @@ func (h *Handlers) Detach() {
 
 // stopAccepting makes h ignore all further events.
 func (h *Handlers) stopAccepting() {
+	// This precedes closed, so that Handle still takes the events that the forwarder passes on.
 	h.forwarder.close()
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -67,22 +67,26 @@ type job struct {
 
 // queue holds the waiting events of one handler. Handlers.mu guards it.
 type queue struct {
-	handler        Handler
-	waiting        []*job // oldest first, at most queueMax
-	largeBytes     int    // of the events in waiting
+	handler    Handler
+	waiting    []*job // oldest first, at most queueMax
+	largeBytes int    // of the events in waiting
+	// running counts the jobs from Handlers.begin to end, and the slots from newSlot to Release.
 	running        int
-	exclusive      string // the name of a run with runlink.Script.Exclusive, or empty
+	exclusive      string // the name of a run with runhost.Script.Exclusive, or empty
 	runningQueries int    // running jobs that are for queries
 	// overdue reports that the current or the last job has taken longer than Options.Wait. The timer
 	// of a job sets it, and the end of each job sets it again from that job's duration.
-	overdue   bool
-	dropped   uint64
-	begun     []*job // whose scripts are running, oldest first
+	overdue bool
+	dropped uint64
+	// begun has the jobs whose scripts are running, oldest first. A job leaves it in noteResult,
+	// before running falls, so its length can be less than running.
+	begun     []*job
 	postponed postponed
 	results   Status // only the fields about finished runs
 	// failedCatchUps counts the catch-ups of a release handler since the last one that succeeded.
 	failedCatchUps uint64
 	// applied is the text for which the script of value:NAME has last started, or nil if it is due.
+	// Each start has its own pointer, by which a retry recognises a later start.
 	applied *string
 	// valueTurn is the number of the latest start of that script among those of all value handlers.
 	valueTurn uint64
@@ -113,7 +117,8 @@ func (q *queue) put(j *job) (dropped uint64) {
 	return dropped
 }
 
-// removeAll removes the jobs that match.
+// removeAll removes the jobs that match. Unlike remove, it does not call earlyStart.jobLeft, which
+// must be called at most once for each job.
 func (q *queue) removeAll(match func(*job) bool) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(j *job) bool {
 		matches := match(j)
@@ -124,7 +129,7 @@ func (q *queue) removeAll(match func(*job) bool) {
 	})
 }
 
-// remove removes j from the queue.
+// remove removes j, which must be waiting in q.
 func (q *queue) remove(j *job) {
 	if q.waiting[0] == j {
 		q.waiting[0] = nil

@@ -33,6 +33,7 @@ func (h *Handlers) handOver(removed []*queue) {
 	for _, jobs := range h.keepBegunEvents(removed) {
 		h.offer(jobs[0].arrival, jobs)
 	}
+	// offer has only marked the jobs, so that each queue is searched once.
 	for _, q := range h.removedQueues {
 		q.removeAll(func(j *job) bool { return j.isHandedOver })
 	}
@@ -54,10 +55,13 @@ func (h *Handlers) keepBegunEvents(removed []*queue) (others [][]*job) {
 			events[j.number] = append(events[j.number], j)
 		}
 	}
+	// The loop begins with the latest event. Once a removed handler keeps an event, it must keep
+	// its earlier ones too, and keepsLater records that.
 	keepsLater := make(map[*queue]bool)
 	for _, number := range slices.Backward(slices.Sorted(maps.Keys(events))) {
 		a := events[number][0].arrival
 		jobs := slices.DeleteFunc(events[number], func(j *job) bool { return !j.queue.isRemoved })
+		// A removed handler has begun the event if fewer of its jobs wait than it has got.
 		hasBegun := slices.ContainsFunc(removed, func(q *queue) bool {
 			return slices.Contains(a.offeredTo, q) && countJobs(jobs, q) < q.handler.matches(a.event)
 		})

@@ -60,6 +60,9 @@ func parse(text string) (Handler, error) {
 		return Handler{}, fmt.Errorf("event handler %q contains a NUL character, which is not allowed in a command line", text)
 	}
 	filters, script, found := strings.Cut(text, "=")
+	// The filters that match no event come first, because the general case below would reject them,
+	// or take them for a part of a script that runs for all events. A list with several kinds gets
+	// the error of the first kind here.
 	if found && !isScript(filters) && slices.ContainsFunc(strings.Split(filters, ","), isReleaseFilter) {
 		return parseRelease(filters, script)
 	}

@@ -108,6 +108,8 @@ func (v valueScripts) isDue(q *queue) bool {
 // run runs one script, and plans another attempt if it fails.
 func (v valueScripts) run(q *queue, text *string, s *slot) {
 	h := v.h
+	// The turn ends after valueRunCounts or with the script, whichever is first. The caller of
+	// endTurn holds mu.
 	endTurn := sync.OnceFunc(func() { h.valueRuns-- })
 	overdue := time.AfterFunc(valueRunCounts, func() {
 		h.mu.Lock()
@@ -117,11 +119,12 @@ func (v valueScripts) run(q *queue, text *string, s *slot) {
 	})
 	failure := s.Run(context.Background()).Failure
 	overdue.Stop()
-	s.Release()
+	s.Release() // it locks mu itself
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	endTurn()
 	if failure != "" && !h.closed {
+		// FailedInRow includes this run, so the backoff begins at a second, and doubles.
 		backoff := min(time.Second<<min(q.results.FailedInRow, 10)/2, valueBackoffMax)
 		h.counters.failed.Add(1)
 		h.log.Printf(journal.Err, component, "Handler for %s failed, retrying in %v: %s", q.handler.filters(), backoff, failure)

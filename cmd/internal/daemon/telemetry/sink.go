@@ -158,6 +158,7 @@ func (s *sink) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Only closing conn ends the goroutine of watch, so that precedes the wait for it.
 	gone := make(chan struct{})
 	defer func() {
 		_ = conn.Close()
@@ -173,6 +174,7 @@ func (s *sink) serve(ctx context.Context) error {
 	for sent := 0; ; {
 		if batch := s.take(); batch != nil {
 			firstSent = cmp.Or(firstSent, time.Now())
+			// Without a proof, the server is available only after a time without a refusal.
 			connected := isProven || (sent >= unrefusedBatchesMin && time.Since(firstSent) > refusalWait)
 			if err := s.send(conn, batch, connected); err != nil {
 				return err
@@ -194,6 +196,8 @@ func (s *sink) serve(ctx context.Context) error {
 
 // send writes a batch. It requeues the batch only if nothing was sent: a counter that is sent twice
 // would be wrong.
+//
+// connected reports that a successful write proves the recovery of the server.
 func (s *sink) send(conn net.Conn, batch []byte, connected bool) error {
 	n, err := s.write(conn, batch)
 	switch {

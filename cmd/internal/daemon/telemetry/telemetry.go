@@ -29,7 +29,7 @@ const (
 // Config configures Start.
 type Config struct {
 	// Read sets all metrics. It is called at the end of each interval, by Dump, and twice a second
-	// if there are sinks.
+	// if there are sinks. It runs with the lock held, so it must not call a method of Telemetry.
 	Read func(ctx context.Context, r *Collector)
 	// StatsdAddr and StatsiteAddr are the addresses (host:port) of the sinks; empty means none.
 	StatsdAddr, StatsiteAddr string
@@ -66,6 +66,7 @@ type Telemetry struct {
 	wg     sync.WaitGroup
 	once   sync.Once // of Close
 
+	// mu guards the following fields. The callers of read, send, line and sample hold it.
 	mu      sync.Mutex
 	reading Collector
 	past    []*interval // oldest first
@@ -120,7 +121,7 @@ func (t *Telemetry) run() {
 		}
 		select {
 		case <-time.After(wait):
-			if wait == rest {
+			if wait == rest { // the interval has ended
 				t.rotate()
 				began = time.Now()
 			} else {
@@ -258,6 +259,7 @@ func (t *Telemetry) close() {
 		select {
 		case <-s.ended:
 		case <-timeout:
+			// The timeout fires only once, so this must also end the remaining sinks.
 			t.cancel()
 		}
 	}
