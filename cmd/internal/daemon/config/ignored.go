@@ -24,9 +24,21 @@ const warningsMax = 10
 // firstWarnings limits warnings to warningsMax.
 func firstWarnings(warnings []string) []string {
 	if n := len(warnings) - warningsMax; n > 0 {
-		return append(warnings[:warningsMax], fmt.Sprintf("%d more warnings of this kind are not shown; fix the ones above first", n))
+		return append(warnings[:warningsMax], moreWarnings(n))
 	}
 	return warnings
+}
+
+// limitWarnings is firstWarnings for the type Warning.
+func limitWarnings(warnings []Warning) []Warning {
+	if n := len(warnings) - warningsMax; n > 0 {
+		return append(warnings[:warningsMax], Warning{Text: moreWarnings(n)})
+	}
+	return warnings
+}
+
+func moreWarnings(n int) string {
+	return fmt.Sprintf("%d more warnings of this kind are not shown; fix the ones above first", n)
 }
 
 // ignoredText returns warnings about the parts of a JSON file that have no effect: earlier values
@@ -145,8 +157,14 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings, misnamed []s
 		name, path := e.Name(), filepath.Join(dir, e.Name())
 		isPath := func(p string) bool { return sameFile(p, path) }
 		_, isRead := slices.BinarySearch(read, path)
-		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".example") || isRead || isOwn(path) ||
-			slices.ContainsFunc(paths, isPath) || bytes.Contains(settings, []byte("/"+name)) || bytes.Contains(settings, []byte(`"`+name)) {
+		isSetAside := strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".example")
+		if isSetAside || isRead || isOwn(path) || slices.ContainsFunc(paths, isPath) {
+			continue
+		}
+		// A setting may name the file, such as a key file or the script of a handler.
+		endsPath := bytes.Contains(settings, []byte("/"+name))
+		beginsValue := bytes.Contains(settings, []byte(`"`+name))
+		if endsPath || beginsValue {
 			continue
 		}
 		looksLikeConfig := slices.ContainsFunc(configSuffixes, func(s string) bool { return strings.HasSuffix(strings.ToLower(name), s) })
