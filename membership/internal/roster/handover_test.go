@@ -104,6 +104,20 @@ func TestBetterListWinsInBothDirections(t *testing.T) {
 	}
 }
 
+// Half a minute after a power cut, a server dies. Two hosts then restart and first meet each other,
+// and the clock of one is behind.
+func TestOlderWatchWinsInItsFirstMinute(t *testing.T) {
+	old := agentAt(0, 0)
+	old.BeginWatch()
+	old.Join(9, 9)
+	old.Depart(9, false)
+	old.Wait(30 * time.Second)
+	young := agentAt(-time.Hour, 0)
+	young.BeginWatch()
+	pushPull(t, young, old)
+	testutil.Want(t, "the list", remembered(young), "m9 failed")
+}
+
 func TestHandoversDoNotKeepAMemberForEver(t *testing.T) {
 	last := agentAt(0, 0)
 	last.Join(9, 9)

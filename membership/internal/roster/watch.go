@@ -21,8 +21,10 @@ const (
 	watchSlack = int64(2 * time.Second)
 	// bootTime is how long after a power cut a newer snapshot can still replace the cluster's list.
 	bootTime = int64(10 * time.Minute)
-	// nearlyEqual is the difference of ages below which the numbers of two watches decide.
-	nearlyEqual = int64(time.Minute)
+	// nearlyEqual is the difference of ages below which the numbers of two watches decide. It must
+	// be short, because a wrong clock gives a younger watch the lower number, and that watch has
+	// missed the departures before it began.
+	nearlyEqual = int64(5 * time.Second)
 )
 
 // watch is an uninterrupted time during which members have seen all departures and removals. It
