@@ -53,10 +53,11 @@ func newBackgroundRequests() backgroundRequests {
 // execute runs a request, in the background if it waits for other members. A large request never
 // runs there, which limits the memory of those that wait.
 func (c *conn) execute(cmd command, h requestHeader, body []byte) error {
+	h.grant = c.grant
 	if cmd.kind == "" || len(body) > unauthenticatedBytesMax {
 		return cmd.run(c, h, body)
 	}
-	body, grant := bytes.Clone(body), c.grant
+	body = bytes.Clone(body)
 	earlier, answered := c.background.latest[cmd.kind], make(chan struct{})
 	c.background.latest[cmd.kind] = answered
 	err := c.startTask(c.background.room, func() {
@@ -64,7 +65,7 @@ func (c *conn) execute(cmd command, h requestHeader, body []byte) error {
 		if earlier != nil {
 			<-earlier
 		}
-		if !grant.Allows(cmd.op) { // the earlier requests can take minutes
+		if !h.grant.Allows(cmd.op) { // the earlier requests can take minutes
 			c.closeWith(control.ErrRevoked)
 		} else if err := cmd.run(c, h, body); err != nil {
 			c.closeWith(err)

@@ -35,12 +35,17 @@ type handler struct {
 
 // withBody returns the handler of a command whose request has the struct Q as its body.
 func withBody[Q any](run func(c *conn, seq uint64, q Q) error) handler {
+	return withHeader(func(c *conn, h requestHeader, q Q) error { return run(c, h.Seq, q) })
+}
+
+// withHeader is like withBody, for a command that needs more of the header than its number.
+func withHeader[Q any](run func(c *conn, h requestHeader, q Q) error) handler {
 	return handler{body: true, run: func(c *conn, h requestHeader, body []byte) error {
 		q, err := decodeRequest[Q](h.Command, body)
 		if err != nil {
 			return err
 		}
-		return run(c, h.Seq, q)
+		return run(c, h, q)
 	}}
 }
 
@@ -78,7 +83,7 @@ var commands = map[string]command{
 	"remove-key":       {op: control.ManageKeys, kind: kindKeys, handler: changeKey(Backend.RemoveKey), empty: noKeys},
 	"list-keys":        {op: control.ManageKeys, kind: kindKeys, handler: withoutBody((*conn).runListKeys), empty: noKeys},
 	"expect-key":       {op: control.ManageKeys, kind: kindKeys, handler: withBody((*conn).runExpectKey), empty: noKeys, isConfigured: hasLockOut},
-	"switch-key":       {op: control.ManageKeys, kind: kindKeys, handler: handler{body: true, run: (*conn).runSwitchKey}, empty: noKeys, isConfigured: hasLockOut},
+	"switch-key":       {op: control.ManageKeys, kind: kindKeys, handler: withHeader((*conn).runSwitchKey), empty: noKeys, isConfigured: hasLockOut},
 	"doctor":           {op: control.RunDoctor, handler: withBody((*conn).runDoctor), isConfigured: hasDoctor},
 	"recent-events":    {op: control.ReadEvents, handler: withoutBody((*conn).runRecentEvents)},
 	"removed":          {op: control.ReadMembers, handler: withoutBody((*conn).runRemoved)},
@@ -86,10 +91,10 @@ var commands = map[string]command{
 	"relay-run":        {op: control.RelayRun, handler: withBody((*conn).runRelay), isConfigured: relaysRuns},
 	"report-render":    {op: control.ReadMembers, handler: withBody((*conn).runReportRender), isConfigured: takesReports},
 	"values":           {op: control.ReadEvents, kind: kindValues, handler: withBody((*conn).runValues), empty: noValues, isConfigured: hasValues},
-	"set-value":        {op: control.ChangeValues, kind: kindValues, handler: withBody((*conn).runSetValue), empty: ValueResult{}, isConfigured: hasValues},
-	"read-values":      {op: control.ReadEvents, kind: kindValueReads, handler: withBody((*conn).runReadValues), empty: noChanges, isConfigured: hasValues},
-	"set-values":       {op: control.ChangeValues, kind: kindValues, handler: withBody((*conn).runSetValues), empty: ValueResult{}, isConfigured: hasValues},
-	"undo-values":      {op: control.ChangeValues, kind: kindValues, handler: withBody((*conn).runUndoValues), empty: ValueResult{}, isConfigured: hasValues},
+	"set-value":        {op: control.ChangeValues, kind: kindValues, handler: withHeader((*conn).runSetValue), empty: ValueResult{}, isConfigured: hasValues},
+	"read-values":      {op: control.ReadEvents, kind: kindValueReads, handler: withHeader((*conn).runReadValues), empty: noChanges, isConfigured: hasValues},
+	"set-values":       {op: control.ChangeValues, kind: kindValues, handler: withHeader((*conn).runSetValues), empty: ValueResult{}, isConfigured: hasValues},
+	"undo-values":      {op: control.ChangeValues, kind: kindValues, handler: withHeader((*conn).runUndoValues), empty: ValueResult{}, isConfigured: hasValues},
 	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinateOrRTTs), empty: coordinateReply{}},
 }
 

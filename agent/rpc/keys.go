@@ -41,11 +41,7 @@ func (c *conn) runExpectKey(seq uint64, q keyRequest) error {
 	return c.replyKeys(seq, nil, err, false)
 }
 
-func (c *conn) runSwitchKey(h requestHeader, body []byte) error {
-	q, err := decodeRequest[switchRequest](h.Command, body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runSwitchKey(h requestHeader, q switchRequest) error {
 	result, err := c.server.cfg.LockOut.SwitchKey(c.ctx, q.Without, h.Force)
 	return c.replyKeys(h.Seq, result, err, false)
 }

@@ -60,7 +60,7 @@ type ServerConfig struct {
 	// its file is current; nil means that it is not supported. All calls of one client have the same
 	// context, which ends with its connection. It is called concurrently.
 	TakeRenderReport func(connection context.Context, from RenderClient, r RenderReport) error
-	// Values executes the commands values and set-value; nil means that they are not supported.
+	// Values executes the commands for shared values; nil means that they are not supported.
 	Values Values
 	// LockOut executes the commands expect-key and switch-key; nil means that they are not supported.
 	LockOut LockOut

@@ -82,8 +82,8 @@ func (c *conn) runValues(seq uint64, q valuesRequest) error {
 	return c.replyBody(seq, errorText(err), valuesReply{Values: all})
 }
 
-func (c *conn) runReadValues(seq uint64, q ValueQuery) error {
-	ctx, stop := c.grant.While(c.ctx, control.ReadEvents)
+func (c *conn) runReadValues(h requestHeader, q ValueQuery) error {
+	ctx, stop := h.grant.While(c.ctx, control.ReadEvents)
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -102,23 +102,23 @@ func (c *conn) runReadValues(seq uint64, q ValueQuery) error {
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:
-		return c.replyBody(seq, err.Error(), noChanges)
+		return c.replyBody(h.Seq, err.Error(), noChanges)
 	}
-	return c.replyBody(seq, "", changesReply{changes})
+	return c.replyBody(h.Seq, "", changesReply{changes})
 }
 
-func (c *conn) runSetValue(seq uint64, q setValueRequest) error {
-	return c.runSetValues(seq, setValuesRequest{map[string]string{q.Name: q.Value}})
+func (c *conn) runSetValue(h requestHeader, q setValueRequest) error {
+	return c.runSetValues(h, setValuesRequest{map[string]string{q.Name: q.Value}})
 }
 
-func (c *conn) runSetValues(seq uint64, q setValuesRequest) error {
-	r, err := c.server.cfg.Values.Write(c.ctx, q.Values, c.user())
-	return c.replyBody(seq, errorText(err), r)
+func (c *conn) runSetValues(h requestHeader, q setValuesRequest) error {
+	r, err := c.server.cfg.Values.Write(c.ctx, q.Values, c.user(h.grant))
+	return c.replyBody(h.Seq, errorText(err), r)
 }
 
-func (c *conn) runUndoValues(seq uint64, q undoValuesRequest) error {
-	r, err := c.server.cfg.Values.Undo(c.ctx, q.Names, c.user())
-	return c.replyBody(seq, errorText(err), r)
+func (c *conn) runUndoValues(h requestHeader, q undoValuesRequest) error {
+	r, err := c.server.cfg.Values.Undo(c.ctx, q.Names, c.user(h.grant))
+	return c.replyBody(h.Seq, errorText(err), r)
 }
 
 // appendValueEvent appends the record of a change, with the number of events dropped before it.
@@ -133,9 +133,9 @@ func appendValueEvent(dst []byte, e *eventbus.Event, lost uint64) []byte {
 
 // user returns the name of the client's token, or else its local account. It is empty if neither
 // is known.
-func (c *conn) user() string {
-	if c.grant.Name != "" {
-		return c.grant.Name
+func (c *conn) user(grant control.Grant) string {
+	if grant.Name != "" {
+		return grant.Name
 	}
 	if p := clientProcess(c.net); p.known {
 		return values.LocalUser(p.uid)
