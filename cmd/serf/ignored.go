@@ -132,7 +132,7 @@ func idleFlags(c *cli.Context) (warnings []string) {
 	case "doctor":
 		overridden("peers", c.Bool("quick"), "quick")
 	case "keys":
-		empty("install", "use", "remove", "rotate", "key-file")
+		empty("install", "use", "remove", "rotate", "expect", "key-file")
 	case "members":
 		empty("name", "role", "status")
 		overridden("columns", c.String("format") == "json", "format=json")

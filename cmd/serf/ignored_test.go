@@ -45,6 +45,7 @@ func TestIgnoredPartsOfACommandLineAreNamed(t *testing.T) {
 		"tags -list x":                         "ignoring 1 argument; -list prints all tags",
 		"doctor web1 web2":                     "ignoring 1 argument; specify one member",
 		"members -name=":                       "ignoring -name because it has no value",
+		"keys -list -expect=":                  "ignoring -expect because it has no value",
 		"keys -list -remove=":                  "ignoring -remove because it has no value",
 		"members -columns=name -format=json":   "ignoring -columns because of -format=json",
 		"members -columns=name -detailed":      "ignoring -detailed because of -columns",

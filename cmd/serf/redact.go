@@ -23,7 +23,7 @@ var secretPaths = map[string]func(path string) string{
 }
 
 // secretFlags are the flags that take a secret itself.
-var secretFlags = []string{"rpc-auth", "encrypt", "install", "use", "remove", "rotate"}
+var secretFlags = []string{"rpc-auth", "encrypt", "install", "use", "remove", "rotate", "expect"}
 
 // hiddenValue stands in for a value that may be a secret.
 const hiddenValue = "<hidden>"

@@ -219,7 +219,7 @@ func TestCommandsShowNoSecretInTheWrongPlace(t *testing.T) {
 		}
 	}
 	for _, secret := range slices.Concat(gossipKeys, privateKeys[:1]) {
-		for _, action := range []string{"-install", "-use", "-remove", "-rotate"} {
+		for _, action := range []string{"-install", "-use", "-remove", "-rotate", "-expect"} {
 			wantNoSecret(t, nil, "keys", addr, action+"=-", "-key-file="+secret)
 			wantNoSecret(t, nil, "keys", addr, action+"=", secret)
 			wantNoSecret(t, nil, "keys", addr, action+"=x"+secret)
@@ -255,6 +255,20 @@ func TestCommandsShowNoSecretOfAMalformedLine(t *testing.T) {
 	if strings.Contains(a.out.String(), secretMark) {
 		t.Errorf("the log shows the secret:\n%s", a.out)
 	}
+}
+
+func TestMalformedFlagsShowNoKey(t *testing.T) {
+	tested := 0
+	for _, f := range new(program).keysCommand().Flags {
+		text, isText := f.(*cli.StringFlag)
+		if !isText || text.DefaultText != "<key>" {
+			continue
+		}
+		wantNoSecret(t, nil, "keys", "-"+text.Name+" "+gossipKey)
+		wantNoSecret(t, nil, "keys", "---"+text.Name+"="+gossipKey)
+		tested++
+	}
+	testutil.Want(t, "flags that take a key", tested, 5)
 }
 
 // A new option for a secret must be added to the tests above.
