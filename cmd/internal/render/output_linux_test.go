@@ -71,6 +71,16 @@ func TestNewFileIsPrivateOnlyIfItMayHaveASecret(t *testing.T) {
 	}
 }
 
+func TestNewFileIsPrivateIfAnEditHasAddedASecret(t *testing.T) {
+	s, values := newValuesSite(t, `{{value "x"}}`)
+	values.set(t)
+	s.start()
+	s.awaitLog("the value x is not set")
+	s.edit("requirepass swordfish " + nodes)
+	s.awaitLog("wrote ")
+	wantMode(t, s.options.Out, 0o600)
+}
+
 func TestExistingFileStaysReadableWithASecret(t *testing.T) {
 	t.Setenv("DB_PASSWORD", "swordfish")
 	s := newSite(t)

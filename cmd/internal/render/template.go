@@ -50,11 +50,7 @@ func readLayout(ctx context.Context, path string, c checks, timeout time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	l, err := parseLayout(ctx, path, text, c, timeout)
-	if err == nil && hidesSecret(path, text) {
-		l.possibleSecrets++
-	}
-	return l, err
+	return parseLayout(ctx, path, text, c, timeout)
 }
 
 // secretWords matches the settings of common programs that take a secret, and a password in a URL.
@@ -89,6 +85,9 @@ func parseLayout(ctx context.Context, path, text string, c checks, timeout time.
 	l.survey, err = surveyOf(t, c)
 	if err != nil {
 		return nil, err
+	}
+	if hidesSecret(path, text) {
+		l.possibleSecrets++
 	}
 	addGuards(t)
 	trial, err := l.fill(ctx, sampleLists(c, sampleServers))
