@@ -196,7 +196,7 @@ const exitTimeout = 8 * time.Second
 
 // backlogTimeout returns the part of exitTimeout that passes before the agent stops.
 func (a *agentProcess) backlogTimeout() time.Duration {
-	if a.config.HandlerTimeout != 0 {
+	if a.applied.Load().HandlerTimeout != 0 {
 		return exitTimeout - handlersTimeout // stopHandlers runs the events for the rest of the time
 	}
 	return exitTimeout

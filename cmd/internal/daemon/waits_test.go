@@ -16,7 +16,8 @@ import (
 // Docker kills a container 10 s after its signal.
 func TestHandlersGetEightSecondsAtTheExit(t *testing.T) {
 	for handlerTimeout, whileStopping := range map[time.Duration]time.Duration{0: 0, time.Minute: handlersTimeout} {
-		a := &agentProcess{config: config.Config{HandlerTimeout: handlerTimeout}}
+		a := new(agentProcess)
+		a.applied.Store(&config.Config{HandlerTimeout: handlerTimeout})
 		if got := a.backlogTimeout() + whileStopping; got != 8*time.Second {
 			t.Errorf("handler_timeout %v: got %v", handlerTimeout, got)
 		}
