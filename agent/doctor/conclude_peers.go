@@ -534,8 +534,9 @@ const (
 	replaceKey     = "if both agents belong to the same cluster, then on each host with a different primary key, " +
 		"copy the cluster's key file, rename the keyring file if there is one, " +
 		"and restart the agent with that file as encrypt_key_file and without encrypt_key" + restartsAnywhere +
-		"; a HashiCorp Serf agent needs its keyring file, so its steps differ; " + seeRotation +
-		"; if that host missed a lock-out, these steps are not enough; " + seeLockOut
+		"; a HashiCorp Serf agent needs its keyring file, so its steps differ; " + seeRotation
+	// The other steps would keep what the host has received from the excluded one, so this is first.
+	afterLockOut = "if either host missed a lock-out, the next steps do not apply; " + seeLockOut
 )
 
 // mismatch explains the reply of an agent that cannot exchange gossip with this one.
@@ -549,10 +550,10 @@ func (c *conclusion) mismatch(p *peer) finding {
 	case outcome == diag.LacksKey:
 		// Either side can be behind, and a command for all members could bring back a leaked key.
 		f.text, f.remote = "this agent's primary key is not installed there: one side missed a key change", true
-		f.remedy = compareKeys + "; " + replaceKey
+		f.remedy = afterLockOut + "; " + compareKeys + "; " + replaceKey
 	case outcome == diag.OtherKey:
 		f.code, f.text = "other-key", "uses another encryption key, not this agent's"
-		f.remedy = compareKeys + "; " + replaceKey
+		f.remedy = afterLockOut + "; " + compareKeys + "; " + replaceKey
 		if c.local.SendsLabel {
 			f.text, f.remedy = f.text+", or has no cluster label", compareLabels+"; "+f.remedy
 		}
@@ -586,7 +587,7 @@ func (c *conclusion) foreignGossip() {
 		return
 	}
 	c.add(Warn, "key", fmt.Sprintf("find out what is running on %s; if it is an agent that should be a member, run serf doctor there", c.foreignKey),
-		"in the last minute, %s sent messages that this agent cannot decrypt: it has a different key or no key, or is not an agent", c.foreignKey)
+		"in the last minute, %s sent messages that this agent cannot decrypt: it has a different key or no key, was locked out, or is not an agent", c.foreignKey)
 }
 
 // reversePathMin is the number of packets that stray traffic does not explain.

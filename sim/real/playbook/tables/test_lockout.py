@@ -142,6 +142,16 @@ class Switch(unittest.TestCase):
                 words = self.switch(listed, {"a": "alive", "x": "alive", **others}, {"removed": []})
                 self.assertEqual(words, ["keys", "-switch", "-without=x", *want])
 
+    def test_a_host_that_is_down_gets_a_reminder(self) -> None:
+        agent = mock.Mock()
+        agent.ask.side_effect = [{"members": []}, {"removed": ["c", "x"]}]
+        orders = Orders("old", "old", None, [], ["a", "b"], ["c"], "next", ["x", "c"])
+        with mock.patch("switch.Agent", return_value=agent):
+            lines = switch.main(Inventory({}, [], None), orders)
+        self.assertEqual(lines[:2], [
+            "Locked out and removed: c, x",
+            "Run the playbook again when c is back; it stays locked out until then"])
+
     def test_a_refusal_names_the_members(self) -> None:
         with self.assertRaisesRegex(Stop, "b: has failed.*no key was changed.*serf_lock_out"):
             self.switch("ab", {}, {"error": "no key was changed", "messages": {"b": "has failed"}})

@@ -29,5 +29,7 @@ def main(inventory: Inventory, orders: Orders) -> list[str]:
         raise Stop(*reasons, f"{result['error']}. With the playbook, serf_lock_out stands for "
                    "-without, and takes the names that serf members shows. It also needs that "
                    "name for a host that is down, if the inventory has another one.")
-    return [f"Locked out and removed: {', '.join(result['removed']) or 'no member'}",
+    down = [f"Run the playbook again when {name} is back; it stays locked out until then"
+            for name in orders.silent]
+    return [f"Locked out and removed: {', '.join(result['removed']) or 'no member'}", *down,
             "Any host with the old key could change values; review them with serf values -history"]
