@@ -97,6 +97,18 @@ func TestEventsTellHowAReleaseHasEnded(t *testing.T) {
 	}
 }
 
+func TestReleaseOfTheInstalledVersionIsNotARevert(t *testing.T) {
+	const up = "port_http=80 release_http="
+	f := newFake(withTags(up + "v1")...)
+	url := serve(t, f)
+	ctx := openPage(t, url, 1440, 900)
+	for _, tags := range []string{up + "unfinished installing_http=v1", up + "unfinished", up + "v1"} {
+		f.set(withTags(tags)...)
+		request(t, "GET", url+"/v1/members", "") // records the change
+	}
+	waitForText(ctx, t, "#events", "host0001 reinstalled http v1")
+}
+
 func TestSearchFindsWhatThePageShows(t *testing.T) {
 	const long = "payments-gateway-eu1"
 	ctx := openPage(t, serve(t, newFake(withTags("role=web port_"+long+"=80", "role=webhook down_http=80", "role=db down_http=80 drain_http=")...)), 1440, 900)

@@ -57,13 +57,16 @@ function progress({ tags }, service) {
 }
 
 // installOutcome returns the look and text for an event's member whose install has ended, or null.
-// It must see the events in order: earlier keeps the versions from before the installs in progress.
+// It must see the events in order: earlier keeps the old and the requested version of each install
+// in progress.
 export function installOutcome(m, earlier) {
   for (const { service } of m.previous ? services(m) : []) {
     const [before, after] = [m.previous.tags, m.tags].map((tags) => tags[`release_${service}`]);
     const key = JSON.stringify([m.name, service]);
     if (after === unfinished) {
-      if (before !== unfinished) earlier.set(key, before);
+      if (before !== unfinished) earlier.set(key, { old: before });
+      const { installing } = progress(m, service);
+      if (installing) earlier.set(key, { ...earlier.get(key), requested: installing });
       const failed = m.tags[`reverting_${service}`];
       if (failed && failed !== m.previous.tags[`reverting_${service}`])
         return { service, look: 'bad', text: `failed to install ${service} ${failed}` };
@@ -71,10 +74,13 @@ export function installOutcome(m, earlier) {
       // Each install serves for a while before it succeeds, so this is not yet a failure.
       if (hasEnded) return { service, isOpen: true, look: 'warn', text: `has not finished installing ${service}` };
     } else if (after && after !== before) {
-      const old = before === unfinished ? earlier.get(key) : before;
+      const { old, requested } = before === unfinished ? (earlier.get(key) ?? {}) : { old: before };
       earlier.delete(key);
       const { failed, undone } = progress(m, service);
-      if (old === after || failed || undone) return { service, look: 'warn', text: `reverted to ${service} ${after}` };
+      // An older agent does not announce a failure, and only has its old version again.
+      const hasReverted = failed || undone || (old === after && requested !== after);
+      if (hasReverted) return { service, look: 'warn', text: `reverted to ${service} ${after}` };
+      if (old === after) return { service, look: false, text: `reinstalled ${service} ${after}` };
       return { service, look: false, text: `installed ${service} ${after}${old ? `, replacing ${old}` : ''}` };
     }
   }

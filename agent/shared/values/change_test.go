@@ -92,6 +92,11 @@ func TestImportIsOneEventThatNamesItsUser(t *testing.T) {
 		testutil.Want(s.t, "the number of changes", len(e.Changes), 200)
 		testutil.Want(s.t, "the user", e.Changes["n199"].User, "ci")
 		testutil.Want(s.t, "the counter", s.hosts[1].Status().Changes, 200)
+
+		_, err = s.hosts[0].Store.Write(s.t.Context(), map[string]string{"n000": "", "n001": "off"}, "ci")
+		testutil.Require(s.t, err)
+		summary := string(s.hosts[1].agent.RecentEvents()[1].Payload)
+		testutil.Want(s.t, "the summary of a deletion", summary, `deleted, "off" by ci on n0`)
 	})
 }
 

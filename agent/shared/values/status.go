@@ -83,7 +83,12 @@ func (s *Store) record(changes map[string]valuetable.Change) {
 	}
 	slices.Sort(authors)
 	plain := func(text string) string { return text }
-	quoted := func(name string) string { return fmt.Sprintf("%.80q", changes[name].Value) }
+	quoted := func(name string) string {
+		if changes[name].Value == "" {
+			return "deleted"
+		}
+		return fmt.Sprintf("%.80q", changes[name].Value)
+	}
 	summary := journal.JoinFirst(names, summaryNamesMax, quoted, ", ", " ") + " by " +
 		journal.JoinFirst(slices.Compact(authors), summaryNamesMax, plain, ", ", " ")
 	s.cfg.Link.Record(eventbus.Event{
