@@ -34,8 +34,12 @@ func (a *agentProcess) stateChecks(loaded *config.Config) (checks []doctor.Check
 // localFindings returns the findings about the services, releases and rendered files of this agent.
 func (a *agentProcess) localFindings() []doctor.Check {
 	releases, view := a.releases.Statuses(), a.agent.View()
+	members := view.Known()
+	if len(view.Private) > 0 { // as after a restart while all other hosts are down
+		members = slices.Concat(members, view.Private)
+	}
 	return slices.Concat(serviceChecks(a.checks.Statuses()), redirectChecks(a.checks), releaseChecks(releases),
-		versionTagChecks(releases, view.Local.Tags), a.rendered.checks(), a.rendered.tagChecks(view.Local.Tags, view.Members),
+		versionTagChecks(releases, view.Local.Tags), a.rendered.checks(), a.rendered.tagChecks(view.Local.Tags, members),
 		valueChecks(a.values.Status()))
 }
 

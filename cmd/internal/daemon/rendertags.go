@@ -54,6 +54,14 @@ func serversOf(service string, members []*agent.Member) (servers []servicetag.Ta
 	return servers
 }
 
+// hasFailedServer reports whether a failed member offered the service. If all servers have lost
+// power, the tag of the load balancer is still right.
+func hasFailedServer(service string, members []*agent.Member) bool {
+	return slices.ContainsFunc(members, func(m *agent.Member) bool {
+		return m.Status == agent.StatusFailed && servicetag.Tags(m.Tags).IsServer(service)
+	})
+}
+
 // isAnyUp reports whether a release would wait for load balancers. A server that is down has no
 // requests to lose, and installs without them.
 func isAnyUp(service string, servers []servicetag.Tags) bool {
@@ -85,7 +93,7 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, me
 		return c
 	}
 	switch servers := serversOf(service, members); {
-	case len(servers) == 0:
+	case len(servers) == 0 && !hasFailedServer(service, members):
 		// With lists_web for the service http, releases go ahead without this load balancer.
 		c.Text = fmt.Sprintf("the tag %s does not protect any release: this agent does not know of any servers for the service %q, and cannot confirm drains: %v",
 			tag, service, err)

@@ -20,6 +20,7 @@ func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
 			{Status: agent.StatusAlive, Tags: map[string]string{"down_http": "80", "release_http": "v1", "port_api": "81"}},
 			{Status: agent.StatusAlive, Tags: map[string]string{"port_munin": "4949", "release_notes": "none"}},
 			{Status: agent.StatusLeft, Tags: map[string]string{"port_old": "82", "release_old": "v1"}},
+			{Status: agent.StatusFailed, Tags: map[string]string{"port_dead": "83"}},
 		}
 		const (
 			confirms = `ok: this load balancer can confirm .*\n`
@@ -34,6 +35,7 @@ func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
 			{servicetag.Tags{"lists_http": "other.conf"}, `warn: releases of http fail, .*\(lists_http=other.conf\): serf render is not running for other.conf.*` +
 				`=> if the load balancer reads /etc/web.conf instead: serf tags -set lists_http=web.conf; see .*\n`},
 			{servicetag.Tags{"lists_http": "web.conf", "lists_api": "web.conf"}, `warn: releases of api fail, .*does not have a list.*\n` + confirms},
+			{servicetag.Tags{"lists_http": "web.conf", "lists_dead": "x"}, `warn: releases of dead fail, once a server is up, .*\n` + confirms},
 			{nil, missing},
 			{servicetag.Tags{"lists_http": ""}, missing},
 			{servicetag.Tags{"list_http": "web.conf"}, missing},
