@@ -27,7 +27,7 @@ const switchFanout = 16
 var (
 	errPlaintext = errors.New("this agent accepts or sends unencrypted messages, so no key locks a host out; " +
 		"restart it without those settings")
-	errNotExpected = errors.New("this agent expects no key; if serf keys -list does not show the new key, " +
+	errNotExpected = errors.New("this agent is not expecting a key; if serf keys -list does not show the new key, " +
 		"run serf keys -expect on all trusted hosts; " +
 		"otherwise run serf force-leave -prune for each excluded member that is still listed")
 )

@@ -42,7 +42,7 @@ var (
 	errOnlyMember = errors.New("no key was changed, because no other member expects the key; " +
 		"run serf keys -expect on the other trusted hosts, or add -force if there are none; " +
 		"if this host has missed a lock-out, reset it instead")
-	errUnknownName = errors.New("no key was changed, because -without has a name that no member has; " +
+	errUnknownName = errors.New("no key was changed, because -without names an unknown member; " +
 		"compare it with serf members, or omit it if that member was already removed")
 	errOthersOmitted = errors.New("no key was changed, because these members would be locked out too; " +
 		"run serf keys -expect on their hosts, or add -without=NAME for each; then run this command again")

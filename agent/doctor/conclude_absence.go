@@ -210,7 +210,7 @@ func (c *conclusion) unreachable(p *peer) finding {
 		return f
 	case obstacleRefused:
 		return finding{result: Warn, remote: true,
-			text:   "its host refuses connections: the agent has stopped or listens elsewhere, unless a firewall or another host answers in its place",
+			text:   "its host is refusing connections: the agent has stopped or is listening elsewhere, unless a firewall or another host is answering instead",
 			remedy: fmt.Sprintf("run serf doctor on %s; if the agent is not running, check its log to see why it stopped, then start it", host)}
 	case obstacleHung:
 		return finding{remote: true, remedy: listener + "; if ps shows it as stopped (T), resume it: kill -CONT PID",

@@ -87,14 +87,14 @@ func (c *conclusion) delay() {
 	l := &c.local
 	first := ""
 	if l.stalled > l.ProbeTimeout && (l.stalls > 1 || l.stalled > diag.LongStall) {
-		c.add(Warn, "delay", stallRemedy, "this agent did not run for %v during the test, so it acks pings too late", rounded(l.stalled))
+		c.add(Warn, "delay", stallRemedy, "this agent stalled for %v during the test, so it acks pings too late", rounded(l.stalled))
 		first = "this agent's stalls may be the cause, so start with those; "
 	}
 	byRTT := func(a, b *peer) int { return cmp.Compare(a.medianRTT(), b.medianRTT()) }
 	if late := c.where(func(p *peer) bool { return p.isLate(l) }); len(late) > 0 {
 		p := slices.MaxFunc(late, byRTT)
 		f := finding{result: Warn, id: "delay",
-			text:   fmt.Sprintf("round trips take %v to %v, but probes wait only %v", rounded(p.rtts[0]), rounded(slices.Max(p.rtts)), l.ProbeTimeout),
+			text:   fmt.Sprintf("round trips take %v to %v, but the probe timeout is only %v", rounded(p.rtts[0]), rounded(slices.Max(p.rtts)), l.ProbeTimeout),
 			remedy: fmt.Sprintf("%sping -c 10 %s; if that is fast, check that host's load and CPU limit, otherwise check the link", first, p.addr.Addr())}
 		if p.rtts[0] <= l.ProbeTimeout/2 {
 			f.text += ": that agent may be stalling, or a link may be congested"
@@ -107,7 +107,7 @@ func (c *conclusion) delay() {
 		c.addShared(late, f, len(c.members))
 	} else if timed := c.where(func(p *peer) bool { return len(p.rtts) > 0 }); len(timed) > 0 {
 		if p := slices.MaxFunc(timed, byRTT); p.medianRTT() <= l.ProbeTimeout {
-			c.ok("delay", "round trips take up to %v (%s); probes wait %v", rounded(p.medianRTT()), quote(p.name), l.ProbeTimeout)
+			c.ok("delay", "round trips take up to %v (%s); the probe timeout is %v", rounded(p.medianRTT()), quote(p.name), l.ProbeTimeout)
 		}
 	}
 }
@@ -181,7 +181,7 @@ func (c *conclusion) timing() {
 	}
 	c.addFindings(others, len(reporting))
 	if len(others) == 0 && len(reporting) > 0 {
-		c.ok("timing", "the same on %s: %s", count(len(reporting), "other member"), own)
+		c.ok("timing", "same settings as %s: %s", count(len(reporting), "other member"), own)
 	}
 	if old := c.where((*peer).isHashiCorp); len(old) > 0 {
 		c.skip("timing", "%s: timing and clock not tested, because HashiCorp Serf does not report them", listMembers(old))

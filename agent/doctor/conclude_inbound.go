@@ -68,7 +68,7 @@ func (c *conclusion) confirmInbound(protocol string, confirmed int, responding [
 	if slices.Equal(reasons, []string{needsVersion}) {
 		texts = reasons
 	}
-	c.skip("inbound", "not tested whether members can reach this agent over %s from a new port: %s", protocol, strings.Join(texts, "; "))
+	c.skip("inbound", "did not test whether members can reach this agent over %s from a new port: %s", protocol, strings.Join(texts, "; "))
 }
 
 // Reasons why a member has not reached this agent, over either protocol.

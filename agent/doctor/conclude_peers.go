@@ -53,7 +53,7 @@ func (c *conclusion) peers() {
 		}
 	}
 	if len(healthy) > 0 {
-		c.ok("peer", "%d of %d tested members respond over UDP and TCP", len(healthy), len(c.members))
+		c.ok("peer", "%d of %d tested members responded over UDP and TCP", len(healthy), len(c.members))
 	}
 	// outages reports the groups. Each of the remaining members is reported below: as absent if it
 	// was tested, and otherwise as failed.
@@ -73,7 +73,7 @@ func (c *conclusion) peers() {
 	// This follows the findings above, because it adds one only if the member has none.
 	c.namedMember(healthy)
 	if untested := filter(healthy, func(p *peer) bool { return p.newFlow.sent == 0 }); len(untested) > 0 {
-		c.skip("udp", "%s: not tested whether a firewall allows only UDP replies", listMembers(untested))
+		c.skip("udp", "%s: did not test whether a firewall allows only UDP replies", listMembers(untested))
 	}
 	if len(unclear) > 0 {
 		c.skip("peer", "%s: some tests got no reply, possibly because of packet loss or latency", listMembers(unclear))
@@ -147,9 +147,9 @@ func (c *conclusion) namedMember(healthy []*peer) {
 		check.Remedy = "check the name against serf members; if that agent has not joined, run serf doctor on its host"
 	default:
 		p := c.members[i]
-		check.Result, check.Address, check.Text = Skip, p.addr.String(), fmt.Sprintf("%s is %v in the member list", p.label(), p.status)
+		check.Result, check.Address, check.Text = Skip, p.addr.String(), fmt.Sprintf("%s is listed as %v", p.label(), p.status)
 		if slices.Contains(healthy, p) {
-			check.Result, check.Text = OK, fmt.Sprintf("%s responds over UDP and TCP, in %v", p.label(), rounded(p.medianRTT()))
+			check.Result, check.Text = OK, fmt.Sprintf("%s responded over UDP and TCP in %v", p.label(), rounded(p.medianRTT()))
 		}
 		check.Text += p.history()
 	}

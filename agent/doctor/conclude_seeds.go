@@ -54,7 +54,7 @@ func (c *conclusion) joinAddresses() {
 	case usable > 0 && !c.local.running:
 		c.ok("seeds", "%d of %d join addresses accept connections; whether agents are listening there was not tested", usable, len(c.seeds)-own)
 	case usable > 0:
-		c.ok("seeds", "%d of %d join addresses respond", usable, len(c.seeds)-own)
+		c.ok("seeds", "%d of %d join addresses responded", usable, len(c.seeds)-own)
 	case own > 0 && own == len(c.seeds) && !c.local.alone:
 		c.ok("seeds", "all join addresses point to this agent; other members have joined it")
 	}

@@ -255,8 +255,8 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 			p.rtts = append(p.rtts[:10], slices.Repeat([]time.Duration{time.Second}, 20)...)
 		}, "^warn delay: .*that agent may be stalling, or"},
 		{"silence while this agent is starved", everywhere(gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.stalled = 8 * time.Second })),
-			"^warn delay: this agent did not run for 8s"},
-		{"this agent stalls", func(e *evidence, _ *peer) { e.local.stalled, e.local.stalls = time.Second, 3 }, "this agent did not run"},
+			"^warn delay: this agent stalled for 8s"},
+		{"this agent stalls", func(e *evidence, _ *peer) { e.local.stalled, e.local.stalls = time.Second, 3 }, "this agent stalled"},
 		{"between others", asked(0, 50), "^warn paths: .*n3 and n2"},
 		{"few nacks", asked(0, 12), ""},
 
@@ -292,7 +292,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"long list", func(e *evidence, p *peer) { withSeed(diag.Refused, nil)(e, p); e.seeds[0].others = 5000 },
 			`^warn seeds: .*; 1 of the list's 5000 addresses were tested => list only running hosts: .*random sample.*-retry-join`},
 		{"list that a join tries whole", func(e *evidence, p *peer) { withSeed(diag.Refused, nil)(e, p); e.seeds[0].others = seedAddrsMax },
-			`^warn seeds: .* in its place => run serf doctor`},
+			`^warn seeds: .* answering instead => run serf doctor`},
 		{"no IPv6 here", gone(diag.NoRoute, func(_ *evidence, p *peer) { p.addr = netip.MustParseAddrPort("[fd00::2]:7946") }),
 			"^fail address: n2 .*is IPv6 but this agent's is IPv4, and this agent cannot send"},
 		{"no IPv4 there", func(e *evidence, p *peer) {
@@ -564,7 +564,7 @@ func TestSkippedInboundTestNamesItsCause(t *testing.T) {
 		c.change(e, e.members[0])
 		got := make(map[string]string)
 		for _, check := range conclude(e) {
-			if text, ok := strings.CutPrefix(check.Text, "not tested whether members can reach this agent over "); ok {
+			if text, ok := strings.CutPrefix(check.Text, "did not test whether members can reach this agent over "); ok {
 				protocol, cause, _ := strings.Cut(text, " from a new port: ")
 				got[protocol] = cause
 			}

@@ -70,11 +70,11 @@ func (r *run) checkDescriptors() {
 	switch used, limit, ok := descriptors(); {
 	case !ok, r.Running: // the limit is that of another process
 	case limit < descriptorsMin:
-		r.add(Warn, "descriptors", remedy, "the agent may open only %d files and connections", limit)
+		r.add(Warn, "descriptors", remedy, "the agent can open only %d files and connections", limit)
 	case r.Agent != nil && used*100 > limit*fullPercent:
 		r.add(Warn, "descriptors", remedy, "the agent has %d of %d files and connections open", used, limit)
 	default:
-		r.ok("descriptors", "the agent may open %d files and connections", limit)
+		r.ok("descriptors", "the agent can open up to %d files and connections", limit)
 	}
 }
 
@@ -115,9 +115,9 @@ func (r *run) checkTables() {
 		case !ok:
 			// The limit is not known, so there is nothing to compare.
 		case n*100 > limit*fullPercent:
-			r.add(Fail, id, "the limit is set by the sysctl "+setting+"; "+seeResources, "the %s has %d of at most %d entries", table, n, limit)
+			r.add(Fail, id, "the limit is set by the sysctl "+setting+"; "+seeResources, "the %s is using %d of %d entries", table, n, limit)
 		default:
-			r.ok(id, "the %s has %d of at most %d entries", table, n, limit)
+			r.ok(id, "the %s is using %d of %d entries", table, n, limit)
 		}
 	}
 	if table, err := os.ReadFile(procDir + "/net/arp"); err == nil {

@@ -37,7 +37,7 @@ func (r *run) checkBalancers() {
 			continue
 		}
 		r.report(Check{ID: "render", Result: Warn, Member: m.Name, Address: m.Addr.String(),
-			Text: fmt.Sprintf("releases of %s fail,%s because the load balancer %s has %v and cannot confirm drains",
+			Text: fmt.Sprintf("releases of %s will fail,%s because the load balancer %s has %v and cannot confirm drains",
 				shorten(blocked), when, quote(m.Name), m.Status),
 			Remedy: "check that the host is up and connected, and start the agent there; if the member is gone for good: " +
 				prune(m.Name)})

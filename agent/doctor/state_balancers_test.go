@@ -21,13 +21,13 @@ func TestDepartedBalancerIsNamedUntilItIsPruned(t *testing.T) {
 		cut.Store(there)
 		<-time.After(time.Minute)
 		const prune = " => .*gone for good: serf force-leave -prune n2"
-		wantFindings(t, a, quick, "render", "warn render: releases of http fail, because the load balancer n2 has failed and .*"+prune)
+		wantFindings(t, a, quick, "render", "warn render: releases of http will fail, because the load balancer n2 has failed and .*"+prune)
 		wantFindings(t, a, Options{}, "peer", "(?s).*warn peer: n2 .*"+prune)
 
 		testutil.Require(t, a.ForceLeave(t.Context(), "n2", false))
 		wantFindings(t, a, quick, "render", "warn render: .* n2 has left and .*"+prune)
 		announce(t, "down_http=80", server)
-		wantFindings(t, a, quick, "render", "warn render: releases of http fail, once a server is up, because .*"+prune)
+		wantFindings(t, a, quick, "render", "warn render: releases of http will fail, once a server is up, because .*"+prune)
 		announce(t, "role=web", server)
 		wantFindings(t, a, quick, "render", "")
 		announce(t, offered, server)

@@ -62,7 +62,7 @@ func TestFactsOfTheAgentBecomeFindings(t *testing.T) {
 			{diag.Facts{}, "snapshot", ""},
 			{diag.Facts{EventsMissedAt: ago(time.Minute)}, "snapshot", "warn events: 1m0s ago, .* => see the manual.*"},
 			{diag.Facts{EventsMissedAt: ago(2 * missedEventsAgeMax)}, "snapshot", ""},
-			{diag.Facts{Stalled: 8 * time.Second, StalledAt: ago(time.Second)}, "snapshot", "warn delay: this agent did not run for 8s .*CPU.*"},
+			{diag.Facts{Stalled: 8 * time.Second, StalledAt: ago(time.Second)}, "snapshot", "warn delay: this agent stalled for 8s .*CPU.*"},
 			{diag.Facts{Stalled: 8 * time.Second, StalledAt: ago(time.Hour)}, "snapshot", ""},
 			{diag.Facts{SnapshotErr: syscall.EROFS}, "snapshot", "fail files: the snapshot cannot be written: read-only file system => .*"},
 			{diag.Facts{SnapshotErr: os.ErrNotExist}, "gone/snapshot", "fail files: the snapshot cannot be written: .*"},

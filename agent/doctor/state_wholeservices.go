@@ -41,7 +41,7 @@ func (r *run) checkLastRelease(s verdict.Service) {
 	for _, release := range s.Installing {
 		r.ok("release", "%s", s.Describe(release))
 	}
-	remedy := fmt.Sprintf("this warning ends with the next release, even if you release the wanted version again; "+
+	remedy := fmt.Sprintf("this warning clears after the next release, even if you release the wanted version again; "+
 		"to see what each server runs now: serf release -list -service=%s; "+
 		"see the manual: reference/release.md#a-release-goes-wrong",
 		journal.ShellWord(s.Name))

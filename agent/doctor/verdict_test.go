@@ -175,7 +175,7 @@ func TestVerdictNamesStaleValuesBeforeAFailedRelease(t *testing.T) {
 		w := agenttest.Cluster(t, 2)
 		testutil.Require(t, w.Agents[1].SetTags(t.Context(), siteTags[7]))
 		w.Pass(time.Minute)
-		findings := []Check{{ID: "values", Code: "values-stale", Result: Warn, Text: "it cannot fetch those of n1"}}
+		findings := []Check{{ID: "values", Code: "values-stale", Result: Warn, Text: "it cannot fetch the values from n1"}}
 		v := New(Config{Agent: w.Agents[0], LocalFindings: func() []Check { return findings }}).Verdict()
 		testutil.Want(t, "text", v.Text, "Needs attention: n0: its values may be outdated (and 1 more)")
 	})

@@ -102,8 +102,8 @@ d    v3  serving, not committed`)
 
 func TestListSaysToRepeatARollbackOnceItsCommandHasGone(t *testing.T) {
 	for want, running := range map[string]*releasecmd.RunningRelease{
-		"The rollback to v1 is not committed, and nothing continues it. Release v1 again to finish it, or the wanted version to abandon it.\n": nil,
-		"In progress: rollback to v1, started by ci at 1970-01-01T00:00:00Z\n":                                                                 {Version: "v1", Signer: "ci", IsRollback: true},
+		"The rollback to v1 is not committed and will not continue automatically. Release v1 again to finish it, or the wanted version to abandon it.\n": nil,
+		"In progress: rollback to v1, started by ci at 1970-01-01T00:00:00Z\n":                                                                           {Version: "v1", Signer: "ci", IsRollback: true},
 	} {
 		var list releaseList
 		list.addReleases(releasecmd.Overview{Rollback: "v1", Running: running})

@@ -415,7 +415,7 @@ func TestEachNoReplyHasItsHint(t *testing.T) {
 	s.end(s.paste("ci", "serf join "+app.LocalAddr().String()), 0)
 	s.awaitUp("app")
 	for _, line := range []string{"run -node=app deploy", "release -service=http v1", "release -service=http -stop", "release -service=http -list"} {
-		s.end(s.paste("ci", "serf "+line), -1, "no reply: HashiCorp Serf or an embedded member$", "^hint: check what runs on app.*: neither HashiCorp Serf nor a program that embeds a member ")
+		s.end(s.paste("ci", "serf "+line), -1, "no reply: HashiCorp Serf or an embedded member$", "^hint: check what is running on app.*: neither HashiCorp Serf nor a program that embeds a member ")
 	}
 }
 

@@ -55,7 +55,7 @@ func (p *program) explainSilence(c *cli.Context, client *rpc.Client, q rpc.Query
 		case !known:
 			p.warn(unknownNameWarning(name, stats(), "see serf members"))
 		case m.Status != "alive":
-			p.hint(fmt.Sprintf("%q cannot respond because it is %s", name, m.Status))
+			p.hint(fmt.Sprintf("%q cannot respond because its status is %s", name, m.Status))
 		}
 	}
 	if len(responded) == 0 && len(q.Tags) > 0 && !anyTagged(c, client, q.Tags) {

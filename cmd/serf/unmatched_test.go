@@ -39,7 +39,7 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		{"members -role=web -format=json", "hint: -role is deprecated"},
 
 		{"query up", ""},
-		{"query -node=db up", `hint: "db" cannot respond because it is failed`},
+		{"query -node=db up", `hint: "db" cannot respond because its status is failed`},
 		{"query -tag role=^we$ none", tagless},
 		{"query -tag role=web none", ""},
 		{"query -tag role=e|x none", partial},

@@ -59,7 +59,7 @@ func (p *program) valueChange(c *cli.Context) (map[string]string, error) {
 	}
 	add := func(name, text string) error {
 		if _, isRepeated := change[name]; isRepeated {
-			return failure("Error: the name %q is given twice", name)
+			return failure("Error: the name %q was given twice", name)
 		}
 		change[name] = text
 		return nil

@@ -53,7 +53,7 @@ func (s *Store) Status() Status {
 		FetchesFailed: now.FetchesFailed,
 	}
 	if now.Unfetched != "" {
-		status.Stale = "it cannot fetch those of " + journal.QuoteUnprintable(now.Unfetched)
+		status.Stale = "it cannot fetch the values from " + journal.QuoteUnprintable(now.Unfetched)
 	}
 	if d := s.disk; d != nil {
 		status.Path = d.writer.Path

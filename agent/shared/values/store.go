@@ -133,7 +133,7 @@ func (s *Store) Publish(r *valuetable.Replica) {
 	}
 	if r.Unfetched != "" && old.Unfetched == "" {
 		s.cfg.Log.PrintfLimited("values stale", journal.Warn, component,
-			"The values may be outdated: cannot fetch those of member %q over TCP", r.Unfetched)
+			"The values may be outdated: cannot fetch the values from member %q over TCP", r.Unfetched)
 	}
 	isNew := r.Sum != old.Sum
 	if isNew {

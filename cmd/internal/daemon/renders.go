@@ -209,10 +209,10 @@ func (r *renderReport) finding(now time.Time) doctor.Check {
 			c.Code = "list-rejected"
 		}
 	case r.Warning != "":
-		c.Text = fmt.Sprintf("%s has the current servers, but ignores a change: %s", file, journal.QuoteUnprintable(r.Warning))
+		c.Text = fmt.Sprintf("%s lists the current servers, but a change has not been applied: %s", file, journal.QuoteUnprintable(r.Warning))
 		c.Code, c.Remedy = "list-current", seeStaleLists
 	default:
-		c.Code, c.Result, c.Text = "list-current", doctor.OK, "serf render keeps "+file+" current"
+		c.Code, c.Result, c.Text = "list-current", doctor.OK, "serf render is keeping "+file+" up to date"
 	}
 	return c
 }

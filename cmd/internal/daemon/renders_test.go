@@ -74,7 +74,7 @@ func TestFindingOfAFileHasItsCodeAndPath(t *testing.T) {
 func TestIgnoredChangeIsAWarning(t *testing.T) {
 	var f renderedFiles
 	testutil.Require(t, f.take(t.Context(), rpc.RenderClient{}, rpc.RenderReport{File: "/web", Warning: "a typo"}))
-	if got := f.checks(); len(got) != 1 || got[0].Result != doctor.Warn || !strings.HasSuffix(got[0].Text, "ignores a change: a typo") {
+	if got := f.checks(); len(got) != 1 || got[0].Result != doctor.Warn || !strings.HasSuffix(got[0].Text, "a change has not been applied: a typo") {
 		t.Errorf("got %+v, want one warning", got)
 	}
 }

@@ -108,7 +108,7 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, me
 		if !isAnyUp(service, servers) {
 			when = " once a server is up,"
 		}
-		c.Text = fmt.Sprintf("releases of %s fail,%s because this load balancer cannot confirm drains (%s): %v",
+		c.Text = fmt.Sprintf("releases of %s will fail,%s because this load balancer cannot confirm drains (%s): %v",
 			journal.QuoteUnprintable(service), when, tag, err)
 		c.Remedy = f.otherFiles(service, file, lists) + seeConfirmations
 	}
@@ -135,7 +135,7 @@ func (f *renderedFiles) otherFiles(service, file string, lists []*renderReport) 
 func (f *renderedFiles) missingTag(service, file string, files int, servers []servicetag.Tags) doctor.Check {
 	key, value := servicetag.Name(service).ListsKey(), f.shortName(file)
 	c := doctor.Check{ID: "render", Result: doctor.Warn,
-		Text: fmt.Sprintf("releases of %s do not wait until %s has dropped a server, because this agent does not have the tag %s",
+		Text: fmt.Sprintf("releases of %s do not wait for a server to be removed from %s, because this agent does not have the tag %s",
 			journal.QuoteUnprintable(service), journal.QuoteUnprintable(file), journal.QuoteUnprintable(key))}
 	if files > 1 {
 		c.Text += fmt.Sprintf("; %d files have such a list, and the tag can name only one", files)

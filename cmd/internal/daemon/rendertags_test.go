@@ -24,7 +24,7 @@ func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
 		}
 		const (
 			confirms = `ok: this load balancer can confirm .*\n`
-			missing  = `warn: releases of http do not wait until /etc/web.conf .* => if [^;]*: serf tags -set lists_http=web.conf; .*\n`
+			missing  = `warn: releases of http do not wait for a server to be removed from /etc/web.conf .* => if [^;]*: serf tags -set lists_http=web.conf; .*\n`
 		)
 		for _, c := range []struct {
 			tags servicetag.Tags
@@ -32,9 +32,9 @@ func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
 		}{
 			{servicetag.Tags{"lists_http": "web.conf", "lists_none": "", "role": "lb"}, confirms},
 			{servicetag.Tags{"lists_http": "web.conf", "lists_notes": "web.conf"}, confirms + confirms},
-			{servicetag.Tags{"lists_http": "other.conf"}, `warn: releases of http fail, .*\(lists_http=other.conf\): serf render is not running for other.conf.*` +
+			{servicetag.Tags{"lists_http": "other.conf"}, `warn: releases of http will fail, .*\(lists_http=other.conf\): serf render is not running for other.conf.*` +
 				`=> if the load balancer reads /etc/web.conf instead: serf tags -set lists_http=web.conf; see .*\n`},
-			{servicetag.Tags{"lists_http": "web.conf", "lists_api": "web.conf"}, `warn: releases of api fail, .*does not have a list.*\n` + confirms},
+			{servicetag.Tags{"lists_http": "web.conf", "lists_api": "web.conf"}, `warn: releases of api will fail, .*does not have a list.*\n` + confirms},
 			{servicetag.Tags{"lists_http": "web.conf", "lists_dead": "x"}, `warn: releases of dead fail, once a server is up, .*\n` + confirms},
 			{nil, missing},
 			{servicetag.Tags{"lists_http": ""}, missing},
@@ -108,8 +108,8 @@ func TestDoctorForecastsNoFailureForServersThatAreDown(t *testing.T) {
 			{"down_http=80", "web.conf", goesAhead},
 			{"down_http=80 release_http=v1", "web.conf", goesAhead},
 			{"down_http=80 drain_http=disk", "web.conf", goesAhead},
-			{"port_http=80", "web.conf", "releases of http fail, because"},
-			{"down_http=80", "typo.conf", "releases of http fail, once a server is up, because"},
+			{"port_http=80", "web.conf", "releases of http will fail, because"},
+			{"down_http=80", "typo.conf", "releases of http will fail, once a server is up, because"},
 			{"down_http=80 release_http=v1", "", ".*does not have the tag lists_http; this load balancer cannot confirm drains yet"},
 		} {
 			members := []*agent.Member{

@@ -51,7 +51,7 @@ func valueChecks(s values.Status) (checks []doctor.Check) {
 		// The remedy must not be a command: -import would bring the values of staging to
 		// production.
 		add(doctor.Warn, "see the manual: values.md#after-a-restart",
-			"the values of this host came from a cluster with another key, and were set aside as %s", journal.QuoteUnprintable(s.Moved))
+			"this host's values came from a cluster with another key, and were set aside as %s", journal.QuoteUnprintable(s.Moved))
 	}
 	if s.InUse && !s.IsUsable {
 		add(doctor.Warn, "fix the problems in the other findings",

@@ -57,7 +57,7 @@ func TestChecksReplaceALostAgent(t *testing.T) {
 			testutil.Eventually(t, "the status matches "+tt.status, func() bool { return status.MatchString(s.status.Load().(string)) })
 			s.b.isSick.Store(true)
 			s.awaitFile("out", "a c ")
-			s.awaitLog("its check fails: status 503")
+			s.awaitLog("the server's check is failing: status 503")
 			s.b.isSick.Store(false)
 			s.awaitFile("out", "a b c ")
 			s.awaitLog(" (for ")
@@ -73,7 +73,7 @@ func TestChecksBeginWhenProbesGoUnanswered(t *testing.T) {
 	s.b.isSick.Store(true)
 	s.score.Store(1)
 	s.awaitFile("out", "a c ")
-	s.awaitLog("the agent may be cut off, and its check fails")
+	s.awaitLog("the agent may be cut off; the server's check is failing")
 	s.score.Store(0)
 	s.awaitFile("out", "a b c ")
 }
@@ -90,7 +90,7 @@ func TestOnlyTheServerOfASuspectIsChecked(t *testing.T) {
 	testutil.Want(t, "checks of c", s.c.requests.Load(), 0)
 	s.b.hasFailed.Store(true)
 	s.awaitFile("out", "a c ")
-	s.awaitLog("the member has failed, and its check fails: status 503")
+	s.awaitLog("the member has failed; the server's check is failing: status 503")
 }
 
 func TestServersSurviveARestartWithoutAgent(t *testing.T) {

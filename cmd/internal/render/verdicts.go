@@ -16,9 +16,9 @@ const (
 	isListed    = "is listed"
 	isNotListed = "is not listed"
 
-	staysAsLast      = "stays listed because no other server works; reason to remove it"
-	staysInRecovery  = "stays listed while the servers recover from an outage; reason to remove it"
-	staysUnwritten   = "stays listed because the file cannot be updated; reason to remove it"
+	staysAsLast      = "stays listed because no other server works; it would otherwise be removed"
+	staysInRecovery  = "stays listed while the servers recover from an outage; it would otherwise be removed"
+	staysUnwritten   = "stays listed because the file cannot be updated; it would otherwise be removed"
 	isUnused         = "would be listed if the template used its service"
 	wouldBeListed    = "would be listed if the file could be updated"
 	wouldNotBeListed = "would not be listed if the file could be updated"

@@ -22,7 +22,7 @@ func TestLogFollowsTheFileWhileWritesFail(t *testing.T) {
 	free := s.fillDisk()
 	s.a.isDrained.Store(true)
 	s.c.isDrained.Store(false)
-	s.awaitVerdict(&s.a, "stays listed because the file cannot be updated; reason to remove it: drained")
+	s.awaitVerdict(&s.a, "stays listed because the file cannot be updated; it would otherwise be removed: drained")
 	s.awaitVerdict(&s.c, "would be listed if the file could be updated: announced")
 	s.wantLog("is not listed", 1)
 	s.wantLog("is listed", 2)
@@ -39,7 +39,7 @@ func TestRemovalIsNotLoggedBeforeItsWrite(t *testing.T) {
 	s.awaitFile("out", "a b c ")
 	s.a.isDrained.Store(true)
 	s.state.Store("isolated")
-	s.awaitVerdict(&s.b, "is listed: the view is doubtful, and its check passes")
+	s.awaitVerdict(&s.b, "is listed: the view is doubtful; the server's check is passing")
 	s.wantLog("not listed", 0)
 }
 
@@ -52,7 +52,7 @@ func TestRecoveryKeepsTheListWhole(t *testing.T) {
 		w.isDown.Store(true)
 	}
 	s.awaitFile("out", "a b c | ")
-	s.awaitVerdict(&s.a, "stays listed because no other server works; reason to remove it: announced as down")
+	s.awaitVerdict(&s.a, "stays listed because no other server works; it would otherwise be removed: announced as down")
 	s.awaitStatus("has no servers left")
 	s.b.isDown.Store(false)
 	s.awaitFile("out", "a b c | b ")

@@ -83,8 +83,8 @@ func (s *releaseSite) awaitMembers(n int, filters ...string) {
 
 const (
 	released    = "on 2 of 2 servers"
-	unconfirmed = "does not confirm the drain"
-	lacksTag    = "^warn render: releases of http do not wait until .* does not have the tag lists_http"
+	unconfirmed = "did not confirm the drain"
+	lacksTag    = "^warn render: releases of http do not wait for a server to be removed from .* does not have the tag lists_http"
 	setTag      = "(serf tags -set .*); see"
 )
 
@@ -97,7 +97,7 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			s.release("v1", 1, unconfirmed)
 			// Both findings end with the same command.
 			const prune = "gone for good: (serf force-leave .*)"
-			const want = "^warn render: releases of http fail, because the load balancer n3 has failed"
+			const want = "^warn render: releases of http will fail, because the load balancer n3 has failed"
 			command := w.part(w.diagnose(s.web, "^warn peer: n3 ", want), prune)
 			testutil.Want(w, "the command of a quick run", w.part(w.diagnoseQuickly(s.web, want, "maybe ^warn peer: n3 "), prune), command)
 			w.paste(s.web, command)
@@ -123,7 +123,7 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			w.must(err)
 			s.awaitMembers(1, "-status=left")
 			s.release("v1", 1, unconfirmed)
-			w.paste(s.web, w.part(w.diagnoseQuickly(s.web, "^warn render: releases of http fail, .* -lb has left"), "serf force-leave .*"))
+			w.paste(s.web, w.part(w.diagnoseQuickly(s.web, "^warn render: releases of http will fail, .* -lb has left"), "serf force-leave .*"))
 			s.awaitMembers(0, "-name=-lb")
 			s.release("v1", 0, released)
 			w.cured(s.web, "-quick")
@@ -139,13 +139,13 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			s.awaitMembers(1, "-tag=lists_http="+listFile)
 			s.release("v2", 0, released)
 			stop()
-			w.diagnoseQuickly(s.lb, "^warn render: releases of http fail", "no longer being updated")
+			w.diagnoseQuickly(s.lb, "^warn render: releases of http will fail", "no longer being updated")
 			s.release("v3", 1, unconfirmed)
 		},
 		"wrong-file": func(w *world) {
 			s := newReleaseSite(w, "-tag=lists_http=upstrem.conf")
 			s.render()
-			w.paste(s.lb, w.part(w.diagnoseQuickly(s.lb, "^warn render: releases of http fail.* instead: "), setTag))
+			w.paste(s.lb, w.part(w.diagnoseQuickly(s.lb, "^warn render: releases of http will fail.* instead: "), setTag))
 			w.cured(s.lb, "-quick")
 			s.release("v1", 0, released)
 		},

@@ -182,7 +182,7 @@ func TestHosts(t *testing.T) {
 		"crashed": func(w *world) {
 			a := w.start(1)[0]
 			a.Kill()
-			w.diagnose(a, "^fail agent: no agent responds.* => if the agent has exited")
+			w.diagnose(a, "^fail agent: no agent responded.* => if the agent has exited")
 		},
 		"terminal": func(w *world) {
 			out := w.paste(w.Add(process.Ours), fmt.Sprintf("NO_COLOR=1 script -qc 'stty cols 80; %s doctor' /dev/null", process.Ours))
@@ -237,7 +237,7 @@ func TestHosts(t *testing.T) {
 			w.AwaitAgreement()
 			// On a busy machine, the flood takes so long that doctor also reports the pause.
 			w.diagnose(m[0], "buffer: .*packets were dropped.* => .*restart", "maybe trouble: .*packets_dropped",
-				"maybe delay: this agent did not run for")
+				"maybe delay: this agent stalled for")
 			w.follow("restarting the agent resets the count")
 			w.restart(m[:1])
 			w.cured(m[0])
@@ -430,7 +430,7 @@ func TestJoinAddresses(t *testing.T) {
 		},
 	}
 	for name, c := range map[string]struct{ seed, want string }{
-		"wrong-port":   {"10.91.0.1:7999", "refuses connections.* usually 7946"},
+		"wrong-port":   {"10.91.0.1:7999", "is refusing connections.* usually 7946"},
 		"rpc-port":     {"10.91.0.1:7373", "may not be an agent's gossip port.* usually 7946"},
 		"unknown-name": {"no-such-host.invalid", "if they do, fix the address"},
 		// The resolver asks no server for this domain.

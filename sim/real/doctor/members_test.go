@@ -23,7 +23,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m := append(w.start(2), w.start(1, "-node=it's $(gone)")...)
 			m[2].Kill()
 			a := w.witness(m[2], m[:2]...)
-			const want = "^fail peer: it's.*host refuses connections: the agent has stopped.*; last failure .*agent stopped"
+			const want = "^fail peer: it's.*host is refusing connections: the agent has stopped.*; last failure .*agent stopped"
 			w.paste(a, w.part(w.match(w.settle(a, []string{m[2].Node}, want), want), "serf force-leave .*"))
 			w.cured(a)
 		},
@@ -120,7 +120,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.paste(m[2], strings.Replace(w.part(remedy, "kill -CONT PID"), "PID", strconv.Itoa(pid), 1))
 			m[2].AwaitLog(w, "process stalled for ")
 			process.Eventually(w, "doctor warns of the stall", func() error {
-				if text := describe(w.examine(m[2], "-quick").Checks...); !strings.Contains(text, "warn delay: this agent did not run for") {
+				if text := describe(w.examine(m[2], "-quick").Checks...); !strings.Contains(text, "warn delay: this agent stalled for") {
 					return errors.New(text)
 				}
 				return nil

@@ -111,7 +111,7 @@ var claims = []struct {
 }{
 	{"peer: .*its agent is running.*(rejects|refused)", rejects},
 	{"peer: .*its agent is running", filters},
-	{"peer: .*refuses connections", stopped | rejects},
+	{"peer: .*is refusing connections", stopped | rejects},
 	{"peer: .*the agent may be frozen", frozen},
 	{"peer: .*a program that does not speak the gossip protocol responds on its port", otherProgram},
 	{"peer: .*no contact", unplugged | filters},

@@ -13,7 +13,7 @@ import (
 func TestLockOutRefusesMistakesAndThenSucceeds(t *testing.T) {
 	s := newSite(t, 4)
 	n1, n2, n3, n4 := s.Agents[0], s.Agents[1], s.Agents[2], s.Agents[3]
-	s.keys(n1, "-switch -without=n4", 1, "expects no key", "run serf keys -expect")
+	s.keys(n1, "-switch -without=n4", 1, "is not expecting a key", "run serf keys -expect")
 	s.keys(n1, "-expect="+s.key, 1, "already had that key", "generate a new one")
 
 	leaked := newKey()

@@ -28,7 +28,7 @@ func testMissedDrains(s *site) {
 	before := pids()
 	wantRefusal := func(flags, cause string) {
 		s.Helper()
-		w.release(flags+" broken", 1, "skipped +web1 .*the load balancer "+lb.Node+" does not confirm the drain: .*"+cause)
+		w.release(flags+" broken", 1, "skipped +web1 .*the load balancer "+lb.Node+" did not confirm the drain: .*"+cause)
 		if !slices.Equal(pids(), before) {
 			s.Fatal("a script has run")
 		}
@@ -43,7 +43,7 @@ func testMissedDrains(s *site) {
 
 	// The tag outlasts the agent.
 	lb.leave()
-	wantRefusal("", "does not reply")
+	wantRefusal("", "is not responding")
 	lb.MustStart(s, "-join="+w.ci.Bind)
 	lb.await(quickDoctor+" || true", canConfirm)
 

@@ -25,7 +25,7 @@ func (w *wholeSite) awaitKept(reason string) {
 	w.Helper()
 	for _, lb := range w.balancers {
 		for _, h := range w.webs {
-			lb.awaitRenderLog(h.Node + ` \S+ is listed: (` + reason + `).* its check passes`)
+			lb.awaitRenderLog(h.Node + ` \S+ is listed: (` + reason + `).* the server's check is passing`)
 		}
 	}
 	w.awaitLists(w.webs...)
@@ -93,7 +93,7 @@ func testAllAgentsExit(s *site) {
 	for _, h := range s.hosts {
 		h.Kill()
 	}
-	w.awaitKept("the agent is not responding")
+	w.awaitKept("the local agent is not responding")
 	for _, h := range s.hosts {
 		h.MustStart(s)
 	}

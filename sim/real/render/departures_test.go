@@ -105,7 +105,7 @@ func TestLockOutRemovesMostServersAndSparesTheOthers(t *testing.T) {
 	webs[0].Kill()
 	webs[1].Kill()
 	r.await("both verdicts", func() bool {
-		return strings.Count(r.log.String(), "is listed: the member has failed, and its check passes") >= 2
+		return strings.Count(r.log.String(), "is listed: the member has failed; the server's check is passing") >= 2
 	})
 	lists := r.reloads()
 	if last := lists[len(lists)-1]; !strings.HasPrefix(last, "n1 n2 |") {

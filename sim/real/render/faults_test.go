@@ -43,7 +43,7 @@ func TestListSurvivesCrashesOfBothKindsOfAgents(t *testing.T) {
 			r.awaitList("n2 n3 n4")
 
 			webs[0].Kill()
-			r.awaitLog("is listed: the member has failed, and its check passes")
+			r.awaitLog("is listed: the member has failed; the server's check is passing")
 			webs[2].MustRun(t, "leave")
 			r.awaitList("n2 n3")
 

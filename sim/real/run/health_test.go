@@ -54,7 +54,7 @@ func TestReleaseThatBreaksLateReachesOneServer(t *testing.T) {
 	s.await("the check has passed", func() bool { return strings.Contains(out.String(), "web1 > waiting for its checks to keep passing") })
 	s.run(1, args(rolling+"-wait-healthy=1m sh", repairs), `busy         web1  running for \d+ s, signed by alice, now waiting for checks`)
 	s.write("web1.down", "")
-	wait(2, `unhealthy    web1 .* check http: .*, after it had passed`, `skipped      web2`)
+	wait(2, `unhealthy    web1 .* check http: .*, after passing earlier`, `skipped      web2`)
 	s.wantStarts("web1")
 }
 
@@ -158,7 +158,7 @@ func TestInterruptedWaitForADrainedMemberIsUnknown(t *testing.T) {
 			p, out, wait := s.background(args(rolling+"-drain=1ms sh", breaks)...)
 			s.awaitText(out, "web1 > waiting for its services")
 			interrupt(s, p)
-			wait(2, `unknown +web1 +the run ended before it was back: .*`, `skipped +web2`, `hint: .* its service may be down; .*`)
+			wait(2, `unknown +web1 +the run ended before the member was back in service: .*`, `skipped +web2`, `hint: .* its service may be down; .*`)
 		})
 	}
 }

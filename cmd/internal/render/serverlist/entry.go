@@ -193,7 +193,7 @@ func (e *entry) verdict() string {
 	case !e.settled && e.failure.HasPassed():
 		return "the check has no result yet"
 	case e.Passes:
-		return "its check passes"
+		return "the server's check is passing"
 	}
-	return "its check fails: " + e.failure.Err.Error()
+	return "the server's check is failing: " + e.failure.Err.Error()
 }

@@ -96,7 +96,7 @@ func (h *Hosts) observe(now time.Time, v View, m Member) []Change {
 	next := host{Server: Server{m.Name, m.Addr, m.Tags}, Seen: now, connection: v.Connection}
 	reason := "the member is alive"
 	if !m.isAlive() {
-		reason = "the member has failed, and stays until it is pruned"
+		reason = "the member has failed, but stays listed until it is pruned"
 		next.FailedAt = cmp.Or(old.FailedAt, now)
 		next.IsDoubted = !v.Trusted && (old.FailedAt.IsZero() || old.IsDoubted)
 	}

@@ -161,7 +161,7 @@ func (l *List) decide(now time.Time) (result Result, decisions []Change) {
 		switch {
 		case now.Sub(e.Needed) >= ForgetAfter:
 			delete(l.Known, d.Name)
-			decisions[i].Reason = "it has been out of the list for 10 minutes, so it returns only when its agent announces it"
+			decisions[i].Reason = "it has been off the list for 10 minutes, so it returns only when its agent announces it"
 		case e.wantsCheck() && !l.Unchecked:
 			result.Check = append(result.Check, e.Server)
 		}
@@ -202,7 +202,7 @@ func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, re
 	case l.Unchecked:
 		return e.Passes && !e.Left, e.doubt + ", and the service has no check"
 	case !e.isReserve(now) || !e.Passes:
-		return e.Passes, e.doubt + ", and " + e.verdict()
+		return e.Passes, e.doubt + "; " + e.verdict()
 	}
 	reason = e.doubt
 	if !e.Left {

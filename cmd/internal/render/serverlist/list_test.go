@@ -282,7 +282,7 @@ func TestEachChangeIsReportedOnceWithItsReason(t *testing.T) {
 	}{
 		{"a,drained b c", "drained", false},
 		{"a b c", "announced", true},
-		{"a,failed b c", "the member has failed, and the check has no result yet", true},
+		{"a,failed b c", "the member has failed; the check has no result yet", true},
 		{"a,left b c", "the member has left", false},
 		{"a,excluded b c", "it does not match -tag", false},
 	} {

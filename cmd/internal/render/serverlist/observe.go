@@ -199,7 +199,7 @@ func (l *List) observeAbsence(now time.Time, v View, e *entry) {
 		e.Left = true
 		e.doubt = "the member has left or was pruned"
 	case len(v.Members) == 0:
-		e.doubt = "the agent is not responding"
+		e.doubt = "the local agent is not responding"
 	default:
 		e.doubt = "the member is not in the agent's list"
 	}

@@ -22,7 +22,7 @@ func UnfinishedRollback(o releasecmd.Overview) string {
 func Uncommitted(o releasecmd.Overview) (all []Line) {
 	rollback := UnfinishedRollback(o)
 	if rollback != "" {
-		all = append(all, linef("The rollback to %s is not committed, and nothing continues it. "+
+		all = append(all, linef("The rollback to %s is not committed and will not continue automatically. "+
 			"Release %[1]s again to finish it, or the wanted version to abandon it.", rollback))
 	}
 	for _, version := range slices.Sorted(maps.Keys(o.Outlook)) {
@@ -107,5 +107,5 @@ func ListHints(o releasecmd.Overview) []Line {
 	if len(names) == 0 {
 		return nil
 	}
-	return lines(linef("check what runs on %s if the error is \"no reply\": "+embeddedMember, listNames(names)))
+	return lines(linef("check what is running on %s if the error is \"no reply\": "+embeddedMember, listNames(names)))
 }

@@ -206,13 +206,13 @@ func (r Release) nextStep() Line {
 	case s.Cause.Superseded:
 		return linef("wait for the later release, then check its result with %s", r.list())
 	case s.ExitStatus == release.ExitIncomplete:
-		return linef("see which servers have caught up with %s", r.list())
+		return linef("to see which servers have caught up, run %s", r.list())
 	case s.ExitStatus == release.ExitNotCommitted && len(s.Installed) > 0 && (s.IsLeased || s.IsRollback):
-		return linef("check each server's version with %s", r.list())
+		return linef("to check each server's version, run %s", r.list())
 	case s.ExitStatus == release.ExitNotCommitted && len(s.Installed) > 0:
 		return linef("release a version that works, because the servers may differ until then; check their versions with %s", r.list())
 	case slices.ContainsFunc(r.Results, func(r runcmd.Result) bool { return r.Outcome == wire.Busy && !r.Cause.Unanswered }):
-		return linef("see which servers are installing or down with %s", r.list())
+		return linef("to see which servers are installing or down, run %s", r.list())
 	case s.ExitStatus == 0 && !s.Committed && !r.DryRun:
 		return linef("to release it on all servers, rerun the command without -node; to end a canary, rerun it with the wanted version")
 	}

@@ -36,7 +36,7 @@ func NoReplyHints(results []runcmd.Result) []Line {
 	if len(names) == 0 {
 		return nil
 	}
-	return lines(linef("check what runs on %s: "+embeddedMember, listNames(names)))
+	return lines(linef("check what is running on %s: "+embeddedMember, listNames(names)))
 }
 
 const embeddedMember = "neither HashiCorp Serf nor a program that embeds a member will reply"

@@ -72,7 +72,7 @@ func (c *Command) haltAfterFailure(server string) {
 	if c.summary.Problem == "" {
 		c.failedFirst = server
 	}
-	c.halt("the install has failed on " + server)
+	c.halt("the install failed on " + server)
 }
 
 // Passing reports that the release has passed the check of a server once, before Finished.
@@ -89,7 +89,7 @@ func (c *Command) Finished(now time.Time, server string, r Result) {
 		r.Outcome = Skipped
 	}
 	if r.Outcome == Busy && c.waitsInVain(now) {
-		r.Detail = "no turn: " + r.Detail
+		r.Detail = "did not get its turn: " + r.Detail
 	} else if r.Outcome == Busy {
 		willRetry := c.rollout.retry(now, server, c.random)
 		if willRetry {

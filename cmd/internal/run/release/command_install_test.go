@@ -112,7 +112,7 @@ func TestUndoTreatsEachServerOfABatchByItsResult(t *testing.T) {
 	s.finish("a", ok)
 	s.finish("b", Result{Outcome: OK, WasDown: true})
 	s.finish("c", Result{Outcome: Failed, Detail: "x", Revert: OK})
-	s.finish("d", is(Busy, "a has the turn"))
+	s.finish("d", is(Busy, "a is taking its turn"))
 	s.finish("e", is(Unknown, "y"))
 	s.finish("f", ok)
 	for _, start := range s.wantStarts("a", "e", "f") {
@@ -123,13 +123,13 @@ func TestUndoTreatsEachServerOfABatchByItsResult(t *testing.T) {
 	s.finish("f", is(InMaintenance, detailMaintenance))
 	s.run(sec)
 	want(t, "the reports", s.reports[2:], []Report{
-		{"c", Failed, "x", FullCause{Reverted: true}}, {"d", Skipped, "a has the turn", FullCause{}},
+		{"c", Failed, "x", FullCause{Reverted: true}}, {"d", Skipped, "a is taking its turn", FullCause{}},
 		{"e", Unknown, "y", FullCause{}}, {"f", OK, "", FullCause{}},
 		{"a", Failed, "undone: reverted", FullCause{Reverted: true}}, {"e", Unknown, "y; it does not have the release", FullCause{}},
 		{"f", Failed, "not undone: in maintenance", FullCause{}},
 	})
 	want(t, "the summary", s.done, &Summary{
-		ExitStatus: ExitNotCommitted, Problem: "the install has failed on c", Servers: 6, Installed: []string{"b", "f"}, IsLeased: true,
+		ExitStatus: ExitNotCommitted, Problem: "the install failed on c", Servers: 6, Installed: []string{"b", "f"}, IsLeased: true,
 	})
 }
 
@@ -143,7 +143,7 @@ func TestUndoEndsAtTheFirstServerWithoutATurn(t *testing.T) {
 	s.finish("c", Result{Outcome: Failed, Revert: OK})
 	s.wantStarts("a")
 	s.run(s.options.Timeout)
-	s.finish("a", is(Busy, "c has the turn"))
+	s.finish("a", is(Busy, "c is taking its turn"))
 	s.wantStarts()
 	want(t, "the servers that keep the release", s.done.Installed, []string{"a", "b"})
 }

@@ -336,7 +336,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 	playCases(t, map[string]commandCase{
 		"broken": {
 			play:    func(y *story) { y.lifetimes["v2"] = 0 },
-			summary: failed("the install has failed on web1", ""), results: []Result{reverted, skipped, skipped}, versions: allOld,
+			summary: failed("the install failed on web1", ""), results: []Result{reverted, skipped, skipped}, versions: allOld,
 		},
 		"broken, and a rare check hides a dead server": {
 			play: func(y *story) {
@@ -344,12 +344,12 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.run(time.Minute)
 				y.lifetimes["v2"], y.web3.worksUntil = 0, epoch
 			},
-			summary: failed("the install has failed on web3", "3"),
+			summary: failed("the install failed on web3", "3"),
 			results: []Result{skipped, skipped, is(Unhealthy, "status 503; not reverted: it was already down")},
 		},
 		"third fails": {
 			play:    breaksOnWeb3,
-			summary: failed("the install has failed on web3", ""), results: []Result{undone, undone, reverted}, versions: allOld,
+			summary: failed("the install failed on web3", ""), results: []Result{undone, undone, reverted}, versions: allOld,
 		},
 		"repaired server is not undone": {
 			play: func(y *story) {
@@ -357,7 +357,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.run(noticeTime)
 				breaksOnWeb3(y)
 			},
-			summary: failed("the install has failed on web3", "2"), results: []Result{undone, ok, reverted},
+			summary: failed("the install failed on web3", "2"), results: []Result{undone, ok, reverted},
 		},
 		"revert fails": {
 			play: func(y *story) {
@@ -370,7 +370,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 		"undo fails": {
 			play:    func(y *story) { y.web3.isDiskFull, y.lifetimes["v1"] = true, 0 },
 			summary: failed("the install did not start on web3", "12"),
-			results: []Result{is(Unhealthy, "the undo has not succeeded: v1: status 503"), ok, is(Skipped, diskIsFull)},
+			results: []Result{is(Unhealthy, "the undo did not succeed: v1: status 503"), ok, is(Skipped, diskIsFull)},
 		},
 		"no turn": {
 			play: func(y *story) {
@@ -380,8 +380,8 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 			},
 			summary: failed("the install did not start on web3", "12"),
 			results: []Result{
-				is(Failed, "not undone: did not get its turn within -timeout: too few other servers are serving (1; want 2)"), is(Failed, "not undone: in maintenance"),
-				is(Busy, "did not get its turn within -timeout: too few other servers are serving (1; want 2)"),
+				is(Failed, "not undone: did not get its turn within -timeout: too few other servers are serving (1; need 2)"), is(Failed, "not undone: in maintenance"),
+				is(Busy, "did not get its turn within -timeout: too few other servers are serving (1; need 2)"),
 			},
 		},
 		"agent restarts in its install": {
@@ -426,7 +426,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.web2.crash()
 			},
 			summary: failed("web2 is no longer serving the release", "2"),
-			results: []Result{undone, is(Unhealthy, "was ok, but then: member is failed; not undone: timeout"), cancelled},
+			results: []Result{undone, is(Unhealthy, "was ok, but then: member has failed; not undone: timeout"), cancelled},
 		},
 		"canary enters maintenance": {
 			play: func(y *story) {

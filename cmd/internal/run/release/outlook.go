@@ -116,9 +116,9 @@ func (o *outlook) describeLease(leased, down []string, wanted string, left time.
 	case o.isWantedFailing():
 		return fmt.Sprintf("%s as long as %s%s", stays, wanted, detailFailing)
 	case o.stuck != "":
-		return fmt.Sprintf("%s as long as %s has the turn and rejects the signature of %s", stays, o.stuck, wanted)
+		return fmt.Sprintf("%s as long as it is %s's turn and that server rejects the signature of %s", stays, o.stuck, wanted)
 	case left < time.Second:
-		return fmt.Sprintf("%s will revert to %s at the next free turn", servers, wanted)
+		return fmt.Sprintf("%s will revert to %s as soon as a turn is available", servers, wanted)
 	}
 	return fmt.Sprintf("in %d s, %s will start reverting to %s, one server at a time", left.Round(time.Second)/time.Second, servers, wanted)
 }

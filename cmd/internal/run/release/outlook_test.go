@@ -14,7 +14,7 @@ func TestOutlookSaysWhatServersWillDo(t *testing.T) {
 		want         string
 	}{
 		"lease":             {a: leased, b: wanted, want: returns},
-		"lapsed":            {a: with(leased, func(s *Status) { s.LeaseLeft = 0 }), b: wanted, want: "a will revert to v1 at the next free turn"},
+		"lapsed":            {a: with(leased, func(s *Status) { s.LeaseLeft = 0 }), b: wanted, want: "a will revert to v1 as soon as a turn is available"},
 		"canary":            {a: kept, b: wanted, want: "it stays on a until the next release"},
 		"all have it":       {a: leased, b: kept, want: "all servers have it, so it stays until the next release"},
 		"a third is away":   {leased, kept, true, returns + "; it stays on b until the next release"},
@@ -26,7 +26,7 @@ func TestOutlookSaysWhatServersWillDo(t *testing.T) {
 		"signer is removed": {a: with(leased, func(s *Status) { s.RecordError = "key" }), b: wanted, want: "a cannot revert to v1 while that version's signature is rejected there"},
 		"disk is full":      {a: with(leased, func(s *Status) { s.StoreError = "full" }), b: wanted, want: "a cannot revert to v1 while release_file cannot be written there"},
 		"maintenance":       {leased, with(leased, func(s *Status) { s.Health = Maintenance }), true, returns + "; b cannot revert to v1 during maintenance"},
-		"turn is kept":      {a: leased, b: Status{Version: Unfinished, Marked: true, RecordError: "key"}, want: "it keeps serving on a as long as b has the turn and rejects the signature of v1"},
+		"turn is kept":      {a: leased, b: Status{Version: Unfinished, Marked: true, RecordError: "key"}, want: "it keeps serving on a as long as it is b's turn and that server rejects the signature of v1"},
 		"b needs no return": {a: leased, b: with(wanted, func(s *Status) { s.RecordError = "key" }), want: returns},
 		"all are wanted":    {a: wanted, b: wanted},
 	} {

@@ -150,17 +150,16 @@ func unwritable(o Outcome, detail string) Result {
 	return Result{Outcome: o, Detail: detail, Cause: FullCause{Unwritable: true}}
 }
 
-// Parts of details that runs also produce, or from which the previous version of serf reads a
-// cause. They are on the wire.
+// Parts of details, most of which runs also produce. No program reads a cause from them.
 const (
-	DetailFailed     = "member is failed"
+	DetailFailed     = "member has failed"
 	DetailLeft       = "member has left"
 	DetailRelapse    = "was ok, but then: "
-	DetailHadPassed  = ", after it had passed"
+	DetailHadPassed  = ", after passing earlier"
 	DetailUnwritable = "cannot write release_file"
 	// These two are followed by "VERSION: " and another detail.
 	DetailRevertFailed = "; failed to revert to "
-	DetailUndoFailed   = "the undo has not succeeded: "
+	DetailUndoFailed   = "the undo did not succeed: "
 )
 
 const (

@@ -215,7 +215,7 @@ func (s *Server) Learn(now time.Time, r *Record) {
 	}
 	s.noteSuccess(r.Version)
 	s.catchUp.noteRecord(r.Stamp)
-	s.log("wants %s, released by %s at %s", r.Version, r.Signer, time.UnixMilli(r.Released).UTC().Format(time.RFC3339))
+	s.log("learned that the wanted version is %s, released by %s at %s", r.Version, r.Signer, time.UnixMilli(r.Released).UTC().Format(time.RFC3339))
 	s.holdInMaintenance(now)
 }
 

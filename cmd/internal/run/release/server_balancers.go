@@ -27,10 +27,10 @@ const (
 )
 
 // The detail of an install that a load balancer has prevented is DetailBalancer, its name,
-// DetailUnconfirmed and the cause. They are on the wire.
+// DetailUnconfirmed and the cause.
 const (
 	DetailBalancer    = "the load balancer "
-	DetailUnconfirmed = " does not confirm the drain: "
+	DetailUnconfirmed = " did not confirm the drain: "
 )
 
 // DrainQuestion is a question of a server to a load balancer. The names of its fields are on the

@@ -9,7 +9,7 @@ import (
 
 var (
 	refusedDrain = Reply{Refusal: Result{Outcome: Skipped, Detail: "cannot reload"}}
-	unconfirmed  = Result{Outcome: Skipped, Detail: "the load balancer lb2 does not confirm the drain: cannot reload", Cause: FullCause{Balancer: true}}
+	unconfirmed  = Result{Outcome: Skipped, Detail: "the load balancer lb2 did not confirm the drain: cannot reload", Cause: FullCause{Balancer: true}}
 )
 
 // newBalancedBench returns a bench with the load balancers lb1 and lb2, which confirm everything.
@@ -102,7 +102,7 @@ func TestUnreadyBalancerCostsNoDrainAndNoTurn(t *testing.T) {
 	b.run(5 * sec)
 	b.peers["a"] = Reply{Status: &Status{Health: Installing, Marked: true}}
 	b.SetBalancers([]string{"lb1"})
-	b.wantResult(Result{Outcome: Busy, Detail: "a has the turn"})
+	b.wantResult(Result{Outcome: Busy, Detail: "a is taking its turn"})
 }
 
 func TestCatchUpWaitsForTheBalancers(t *testing.T) {

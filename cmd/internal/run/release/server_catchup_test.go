@@ -66,8 +66,8 @@ func TestCatchUpWaitsQuietlyForItsTurn(t *testing.T) {
 	if attempts := len(b.asked) / 2; attempts < 150 || attempts > 250 {
 		t.Errorf("%d attempts in 10 minutes", attempts)
 	}
-	want(t, "the log", b.lines[1:], []Line{{false, "is behind and is waiting for its turn: a has the turn"}})
-	want(t, "LastError", b.status().LastError, "waiting for its turn: a has the turn")
+	want(t, "the log", b.lines[1:], []Line{{false, "is behind and is waiting for its turn: a is taking its turn"}})
+	want(t, "LastError", b.status().LastError, "waiting for its turn: a is taking its turn")
 	want(t, "the failures", b.caughtUp, nil)
 	b.peers["a"].Status.Marked = false
 	b.until(func() bool { return b.shown.Drained })
@@ -280,7 +280,7 @@ func TestMaintenanceDoesNotExcuseARemovedKey(t *testing.T) {
 }
 
 func TestWaitForATurnIsLoggedAgainAfterAFailure(t *testing.T) {
-	const waits = "waiting for its turn: a has the turn"
+	const waits = "waiting for its turn: a is taking its turn"
 	b := newBench(t, installedState(1))
 	b.Learn(b.now, recordOf(2))
 	for range 2 {

@@ -238,7 +238,7 @@ func (s *Server) Progress() (hasRun bool, waitsFor string, cause FullCause) {
 	case j.phase == asking:
 		return false, WaitsForTurn, FullCause{}
 	case j.isReverting:
-		return true, "its revert, after: " + j.result.Detail, j.result.Cause
+		return true, "its revert, triggered by: " + j.result.Detail, j.result.Cause
 	case j.phase > running:
 		return true, cmp.Or(j.waitsFor.Detail, "its check"), j.waitsFor.Cause
 	default:

@@ -37,7 +37,7 @@ func TestFailedInstallReverts(t *testing.T) {
 	b := newBench(t, installedState(1))
 	b.Start(b.now, releaseOf(2))
 	b.playScript("exit status 1")
-	b.wantProgress(true, "its revert, after: exit status 1")
+	b.wantProgress(true, "its revert, triggered by: exit status 1")
 	want(t, "the version that has failed", b.Announcement(b.now).Reverting, "v2")
 	b.Cancel(b.now)
 	want(t, "a later start", b.Start(b.now, releaseOf(3)).Outcome, Busy)
@@ -241,7 +241,7 @@ func TestTrialBeginsAgainAfterAFailure(t *testing.T) {
 		"death": {
 			{1, Check{Up: true, PassedAt: at(1)}, "", lasting},
 			{2, Check{Problem: "x"}, "", "x"},
-			{10, Check{Problem: "x"}, Unhealthy, "x, after it had passed"},
+			{10, Check{Problem: "x"}, Unhealthy, "x, after passing earlier"},
 		},
 	} {
 		p := trial{began: epoch}

@@ -57,7 +57,7 @@ func TestLeaseEndsOnlyWithoutAReasonToStay(t *testing.T) {
 		"wanted is down":           {ForLease, func(b *bench) { *b.peers["a"].Status = Status{Health: Down, Version: "v1"} }, false, "v1" + detailFailing},
 		"last server": {ForLease, func(b *bench) {
 			b.Record().MinUp, b.peers["a"].Status.Health, b.peers["b"].Status.Health = 0, Down, Down
-		}, false, "too few other servers are serving (0; want 1)"},
+		}, false, "too few other servers are serving (0; need 1)"},
 		"missed commit":               {purpose: ForLease, then: func(b *bench) { b.peers["a"] = Reply{Status: &Status{Wanted: releaseOf(2).Stamp}, Record: recordOf(2)} }},
 		"missed notices":              {purpose: ForLease, then: func(b *bench) { b.peers["a"].Status.Running = new(noticeOf(2, ForLease)) }},
 		"failed revert":               {ForLease, func(b *bench) { b.peers["a"].Status.FailedVersion = "v1" }, false, "v1 failed to install on a"},
@@ -115,7 +115,7 @@ func TestLeaseEndsAloneAndWithTheLongerDrain(t *testing.T) {
 	b = newBench(t, b.file)
 	b.peers["a"].Status.Marked = true
 	b.run(time.Hour)
-	want(t, "the wait", b.status().LastError, waitsForTurnBecause+"a has the turn")
+	want(t, "the wait", b.status().LastError, waitsForTurnBecause+"a is taking its turn")
 	b.peers["a"].Status.Marked = false
 	b.until(func() bool { return b.shown.Drained })
 	want(t, "the drain", b.awaitScript().Truncate(10*sec), r.Drain)

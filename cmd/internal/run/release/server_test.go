@@ -237,7 +237,7 @@ func TestFailedWriteIsRepeatedAfterAPause(t *testing.T) {
 	b.run(2*storeInterval + sec)
 	want(t, "the writes", b.writes, 3)
 	want(t, "StoreError", b.status().StoreError, "no space")
-	want(t, "the log", b.lines, []Line{{false, "wants v2, released by ci at 1970-01-01T00:00:00Z"}, {true, "no space"}})
+	want(t, "the log", b.lines, []Line{{false, "learned that the wanted version is v2, released by ci at 1970-01-01T00:00:00Z"}, {true, "no space"}})
 	b.diskError = ""
 	b.run(time.Minute)
 	want(t, "the writes", b.writes, 4)

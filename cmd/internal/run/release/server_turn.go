@@ -83,10 +83,10 @@ func (t tally) isWantedFailing() bool { return t.failingWanted >= max(1, t.servi
 // tooFew returns the result of a server that has no turn because too few others serve.
 func (t tally) tooFew(want int) Result {
 	if len(t.silent) == 0 {
-		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers are serving (%d; want %d)", t.serving, want)}
+		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers are serving (%d; need %d)", t.serving, want)}
 	}
 	// A firewall between the servers is as likely as an outage.
-	detail := fmt.Sprintf("no reply from %s, so too few other servers are known to be serving (%d; want %d)", ListNames(t.silent), t.serving, want)
+	detail := fmt.Sprintf("no reply from %s, so too few other servers are known to be serving (%d; need %d)", ListNames(t.silent), t.serving, want)
 	return Result{Outcome: Busy, Detail: detail, Unanswered: true}
 }
 
@@ -157,7 +157,7 @@ func (s *Server) awaitTurn(now time.Time) {
 		// A rollback has begun on another server, and must not wait for this release.
 		s.giveUp(now, Result{Outcome: Superseded, Detail: detailSuperseded})
 	case j.isMarked && others.marked >= plan.Batch:
-		s.giveUp(now, Result{Outcome: Busy, Detail: others.holder + " has the turn"})
+		s.giveUp(now, Result{Outcome: Busy, Detail: others.holder + " is taking its turn"})
 	case !j.round.hasAskedAll():
 		// A missing reply may have a mark, or a later record.
 	case j.kind == undoing && s.seemsDeadHere(others):
@@ -165,7 +165,7 @@ func (s *Server) awaitTurn(now time.Time) {
 		s.giveUp(now, Result{Outcome: Skipped, Detail: "it was already down"})
 	case j.kind == catchingUp && s.isEverywhere(now, others):
 		s.state.Leased = false
-		s.log("keeps %s, which is not committed, because all servers have it", s.state.Version)
+		s.log("is keeping the uncommitted version %s, because all servers have it", s.state.Version)
 	case objection != "":
 		s.giveUp(now, Result{Outcome: Busy, Detail: objection})
 	case hasTurn, needsNoServer:

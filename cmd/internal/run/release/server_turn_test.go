@@ -11,10 +11,10 @@ import (
 func TestTurnDependsOnTheOtherServers(t *testing.T) {
 	serving, marked := &Status{Health: Serving}, &Status{Health: Serving, Marked: true}
 	tooFew := func(have, want int) Result {
-		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers are serving (%d; want %d)", have, want)}
+		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers are serving (%d; need %d)", have, want)}
 	}
 	noReply := func(from string) Result {
-		return Result{Outcome: Busy, Detail: "no reply from " + from + ", so too few other servers are known to be serving (0; want 1)", Unanswered: true}
+		return Result{Outcome: Busy, Detail: "no reply from " + from + ", so too few other servers are known to be serving (0; need 1)", Unanswered: true}
 	}
 	for name, c := range map[string]struct {
 		a, b         *Status
@@ -28,7 +28,7 @@ func TestTurnDependsOnTheOtherServers(t *testing.T) {
 		"one is undecided":      {a: serving, b: &Status{Health: Checking}, batch: 1, minUp: 1, want: Result{Outcome: OK}},
 		"alone":                 {batch: 1, minUp: 1, want: noReply("a, b")},
 		"alone, and allowed":    {batch: 1, want: Result{Outcome: OK}},
-		"batch is full":         {a: marked, b: marked, batch: 2, want: Result{Outcome: Busy, Detail: "a has the turn"}},
+		"batch is full":         {a: marked, b: marked, batch: 2, want: Result{Outcome: Busy, Detail: "a is taking its turn"}},
 		"batch has room":        {a: marked, b: serving, batch: 2, minUp: 1, want: Result{Outcome: OK}},
 		"marked does not count": {a: marked, b: serving, batch: 2, minUp: 2, want: tooFew(1, 2)},
 		"hung check":            {a: &Status{Health: Checking}, batch: 1, minUp: 1, want: noReply("b"), took: patienceMin},
@@ -84,7 +84,7 @@ func TestOldReplyGivesNoTurn(t *testing.T) {
 	b.Start(b.now, releaseOf(2))
 	b.run(tick)
 	b.now = b.now.Add(replyAgeMax)
-	b.wantResult(Result{Outcome: Busy, Detail: "too few other servers are serving (0; want 1)"})
+	b.wantResult(Result{Outcome: Busy, Detail: "too few other servers are serving (0; need 1)"})
 }
 
 func TestOldFailureDoesNotWaiveTheTurn(t *testing.T) {
@@ -151,10 +151,10 @@ func TestWaitOfACommandIsShownAndLoggedOnce(t *testing.T) {
 	b.peers["a"].Status.Marked = true
 	for range 3 {
 		b.Start(b.now, releaseOf(2))
-		b.wantResult(Result{Outcome: Busy, Detail: "a has the turn"})
+		b.wantResult(Result{Outcome: Busy, Detail: "a is taking its turn"})
 	}
-	want(t, "the log", b.lines, []Line{{false, "was asked to install v2 and is waiting for its turn: a has the turn"}})
-	want(t, "LastError", b.status().LastError, "waiting for its turn: a has the turn")
+	want(t, "the log", b.lines, []Line{{false, "was asked to install v2 and is waiting for its turn: a is taking its turn"}})
+	want(t, "LastError", b.status().LastError, "waiting for its turn: a is taking its turn")
 	b.run(time.Minute)
 	want(t, "LastError after the command has gone", b.status().LastError, "")
 }
@@ -202,8 +202,8 @@ func TestTurnEndsTheWaitAndTheNextReleaseLogsItsOwn(t *testing.T) {
 	for _, r := range []Release{releaseOf(2), releaseOf(3)} {
 		b.peers["a"].Status.Marked, b.lines, b.asked = true, nil, nil
 		b.Start(b.now, r)
-		b.wantResult(Result{Outcome: Busy, Detail: "a has the turn"})
-		want(t, "the log", b.lines, []Line{{false, "was asked to install " + r.Version + " and is waiting for its turn: a has the turn"}})
+		b.wantResult(Result{Outcome: Busy, Detail: "a is taking its turn"})
+		want(t, "the log", b.lines, []Line{{false, "was asked to install " + r.Version + " and is waiting for its turn: a is taking its turn"}})
 		want(t, "the record in the question", b.asked[0].Have, releaseOf(1).Stamp)
 		b.peers["a"].Status.Marked = false
 		b.Start(b.now, r)

@@ -120,7 +120,7 @@ func TestRollbackWarnsOfEachBalancerThatItPasses(t *testing.T) {
 		"one is dead": {"v1", func(s *runtest.ReleaseSite) {
 			s.Crash(3)
 			s.Pass(time.Minute)
-		}, []string{passed + "n3, which could not confirm drains: its agent does not reply"}},
+		}, []string{passed + "n3, which could not confirm drains: its agent is not responding"}},
 		"wanted version ends a cancelled release": {"v2", func(s *runtest.ReleaseSite) {
 			s.CancelAfterFirst("v3")
 			tagBalancer(s, 2, s.Servers[0].IsDrained)

@@ -30,7 +30,7 @@ func TestLongWaitsSayWhatTheyWaitFor(t *testing.T) {
 		testutil.WantEqual(s.T, "the notes", c.Notes[:5], []string{
 			"n0: after 10 s, still waiting for its drain", "n0: after 10 s, still waiting for its script", "n0: after 70 s, still waiting for its script",
 			"n0: after 10 s, still waiting for its check to pass: check http: status 503",
-			"n0: after 10 s, still waiting for its revert, after: check http: status 503",
+			"n0: after 10 s, still waiting for its revert, triggered by: check http: status 503",
 		})
 	})
 }
@@ -54,7 +54,7 @@ func TestCancelledReleaseReportsOnlyAScriptThatRuns(t *testing.T) {
 func TestServerWithoutAReplyIsNotCalledDown(t *testing.T) {
 	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
 		s.Servers[0].Block()
-		const why = "no reply from n1, so too few other servers are known to be serving (0; want 1)"
+		const why = "no reply from n1, so too few other servers are known to be serving (0; need 1)"
 		c := s.Release("v1")
 		c.Timeout = 30 * time.Second
 		time.AfterFunc(20*time.Second, func() {
@@ -97,11 +97,11 @@ func TestDryRunFailsOnlyIfTheReleaseWould(t *testing.T) {
 			s.Change(func() { s.Servers[0].ScriptErr, s.Servers[0].IsScriptMissing = errors.New("missing"), true })
 		}, "missing", ""},
 		"script is suspect": {2, func(s *runtest.ReleaseSite) { s.Change(func() { s.Servers[0].ScriptErr = errors.New("odd") }) }, "", "odd"},
-		"no turn":           {3, func(s *runtest.ReleaseSite) { s.Servers[0].Block() }, "it gets no reply from n1, n2;", ""},
+		"no turn":           {3, func(s *runtest.ReleaseSite) { s.Servers[0].Block() }, "it got no reply from n1, n2;", ""},
 		"no turn needed": {2, func(s *runtest.ReleaseSite) {
 			s.Change(func() { s.Servers[0].Broken = "v1" })
 			s.Servers[0].Block()
-		}, "", "it gets no reply from n1;"},
+		}, "", "it got no reply from n1;"},
 		"key of the record is gone": {2, func(s *runtest.ReleaseSite) {
 			s.Alice = sshsigtest.NewKey()
 			s.Allow("alice " + s.Alice.Line())

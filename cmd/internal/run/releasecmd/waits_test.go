@@ -21,7 +21,7 @@ func TestEachWaitIsNotedByItsOwnAgeAndReason(t *testing.T) {
 		for _, server := range []string{"a", "b", "c", "d"} {
 			w.noteReply(server, &wire.Reply{State: wire.StateRunning})
 		}
-		w.noteBusy("e", release.Result{Detail: "a has the turn"})
+		w.noteBusy("e", release.Result{Detail: "a is taking its turn"})
 		questions := map[string]string{"x": "its reply", "y": "its disk"}
 		after(0, questions)
 		after(5*time.Second, map[string]string{"x": "its reply"})
@@ -31,7 +31,7 @@ func TestEachWaitIsNotedByItsOwnAgeAndReason(t *testing.T) {
 		w.noteStart("e")
 		after(5*time.Second, questions,
 			"x: after 10 s, still waiting for its reply", "a, c: after 10 s, still waiting for its script",
-			"e: after 10 s, still waiting for its turn: a has the turn")
+			"e: after 10 s, still waiting for its turn: a is taking its turn")
 		w.endTurns()
 		after(5*time.Second, questions,
 			"b: after 10 s, still waiting for its check to pass: status 503", "d: after 10 s, still waiting for its reply")
@@ -59,7 +59,7 @@ func TestRepeatedNoteNamesTheScriptsThatMayHang(t *testing.T) {
 			w.notes(time.Now(), map[string]string{"silent": "its reply"})
 			testutil.WantEqual(t, "the stalled servers", w.takeStalled(), want)
 		}
-		w.noteBusy("waiting", release.Result{Detail: "hung has the turn"})
+		w.noteBusy("waiting", release.Result{Detail: "hung is taking its turn"})
 		w.noteReply("script", &wire.Reply{State: wire.StateRunning})
 		w.noteReply("revert", &wire.Reply{State: wire.StateChecking, Reverts: true})
 		w.noteReply("checking", &wire.Reply{State: wire.StateChecking})

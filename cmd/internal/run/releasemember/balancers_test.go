@@ -36,7 +36,7 @@ func wantUnconfirmed(s *runtest.ReleaseSite, c *runtest.ReleaseTrial, cause stri
 	s.T.Helper()
 	summary, err := c.Request().Run(s.T.Context())
 	r := c.Results[s.Hosts[0].Name]
-	if err != nil || summary.ExitStatus != 1 || !r.Cause.Balancer || !strings.Contains(r.Detail, s.Hosts[2].Name+" does not confirm the drain: "+cause) {
+	if err != nil || summary.ExitStatus != 1 || !r.Cause.Balancer || !strings.Contains(r.Detail, s.Hosts[2].Name+" did not confirm the drain: "+cause) {
 		s.T.Errorf("got %+v, %v and %+v; want status 1 because of %q", summary, err, r, cause)
 	}
 	testutil.WantEqual(s.T, "drained", s.Servers[0].IsDrained(), false)
@@ -74,7 +74,7 @@ func TestBalancerStopsReleasesButNoRollback(t *testing.T) {
 
 func TestAbsentOrConfusedBalancerIsNamed(t *testing.T) {
 	for cause, fault := range map[string]func(*runtest.ReleaseSite){
-		"its agent does not reply": func(s *runtest.ReleaseSite) { s.Crash(2) },
+		"its agent is not responding": func(s *runtest.ReleaseSite) { s.Crash(2) },
 		"unexpected reply": func(s *runtest.ReleaseSite) {
 			h := s.Hosts[2]
 			h.Network.Serve(func(ctx context.Context, r runlink.Request) []byte {
@@ -138,7 +138,7 @@ func TestRestartedAgentsDoNotOverlookABalancer(t *testing.T) {
 					}
 					summary, err := trial.Request().Run(s.T.Context())
 					r := trial.Results[c.canary]
-					if err != nil || summary.ExitStatus != 1 || !strings.Contains(r.Detail, "n2 does not confirm the drain: its agent does not reply") {
+					if err != nil || summary.ExitStatus != 1 || !strings.Contains(r.Detail, "n2 did not confirm the drain: its agent is not responding") {
 						s.T.Errorf("got %+v, %v and %+v; want status 1 because of n2", summary, err, r)
 					}
 				}

@@ -75,7 +75,7 @@ func (i *installer) preflight(plan release.Plan, balancers []string) *wire.Prefl
 	if len(silent) > 0 {
 		getsNoTurn := status.Health == release.Serving && areAllAsked && peers-len(silent) < plan.MinUp
 		p.HasNoTurn = getsNoTurn && p.Obstacle == ""
-		p.Add(fmt.Sprintf("it gets no reply from %s; servers must be able to reach each other's TCP port to take turns", release.ListNames(silent)), getsNoTurn)
+		p.Add(fmt.Sprintf("it got no reply from %s; servers must be able to reach each other's TCP port to take turns", release.ListNames(silent)), getsNoTurn)
 	}
 	if status.RecordError != "" {
 		p.Add("it would not be able to revert: "+status.RecordError, false)

@@ -20,7 +20,7 @@ func wantStoppedBy(s *runtest.ReleaseSite, balancer int) {
 		c.Canaries = []string{"n1"}
 		summary, err := c.Request().Run(s.T.Context())
 		name, r := s.Hosts[balancer].Name, c.Results["n1"]
-		if err != nil || summary.ExitStatus != 1 || !strings.Contains(r.Detail, name+" does not confirm the drain") {
+		if err != nil || summary.ExitStatus != 1 || !strings.Contains(r.Detail, name+" did not confirm the drain") {
 			s.T.Errorf("dry run %v: got %+v, %v and %+v; want status 1 because of %s", c.DryRun, summary, err, r, name)
 		}
 	}

@@ -85,12 +85,12 @@ func (b *drainBarrier) await(t *target, result *wire.Reply, awaited []string) *w
 		case problem == nil:
 			return result
 		case r.preparing.Err() != nil && seen == nil:
-			result.State, result.Detail = wire.Unknown, wire.DetailEndedBefore+"it was back"
+			result.State, result.Detail = wire.Unknown, wire.DetailEndedBefore+"the member was back in service"
 			return result.Because(wire.Cause{Unconfirmed: true})
 		case r.preparing.Err() != nil:
 			// After Ctrl-C, the service may come back or stay down. The interruption may itself
 			// have caused the latest problem, so the previous problem is reported.
-			result.State, result.Detail = wire.Unknown, wire.DetailEndedBefore+"it was back: "+seen.Detail
+			result.State, result.Detail = wire.Unknown, wire.DetailEndedBefore+"the member was back in service: "+seen.Detail
 			result.Cause = seen.Cause
 			result.Cause.Unconfirmed = true
 			return result

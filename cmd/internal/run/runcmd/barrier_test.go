@@ -43,7 +43,7 @@ func TestMemberIsBackWhenItAndTheListSaySo(t *testing.T) {
 		{is(wire.OK), nil, 0, "n1 ok"},
 		{is(wire.OK), []string{"down_http", "port_http"}, 10 * second, "n1 ok"},
 		{is(wire.OK), []string{"down_http drain_http"}, 0, "n1 ok"},
-		{is(wire.OK), []string{"failed"}, time.Minute, notBack + "member is failed"},
+		{is(wire.OK), []string{"failed"}, time.Minute, notBack + "member has failed"},
 		{is(wire.OK), []string{"leaving"}, time.Minute, notBack + "member is leaving"},
 		{refused, nil, time.Minute, notBack + "connection refused"},
 		{says(*wire.Refusal(wire.Unreachable, "another member")), []string{"alive"}, time.Minute, notBack + "another member"},
@@ -85,7 +85,7 @@ func TestLongWaitForAMemberIsShownAndCanBeStopped(t *testing.T) {
 		withStub(t, 2, plan{"prepare": {says(wire.Reply{State: wire.StatePrepared, Version: wire.Version, Challenge: []byte("c")})}, "health": {stillDown}}, func(c *stub) {
 			c.Batch, c.Drain = 1, time.Second
 			time.AfterFunc(stopped, c.stop)
-			c.want(stopped, "n1 unknown: the run ended before it was back: http is down", "n2 skipped")
+			c.want(stopped, "n1 unknown: the run ended before the member was back in service: http is down", "n2 skipped")
 			testutil.Want(t, "progress", strings.Join(c.Followed, ", "), want)
 			testutil.Want(t, "questions", c.gaps(wire.StepHealth, 8), doubling)
 			testutil.Want(t, "challenge", string(c.sent(wire.StepHealth)[0].Challenge), "c")

@@ -15,7 +15,7 @@ import (
 func TestLateBreakingReleaseStopsAtFirstServer(t *testing.T) {
 	for _, release := range []string{"v1/5s", "v1/10s"} {
 		runtest.InSite(t, 3, func(w *runtest.World) {
-			w.Deploy(release).Want("n1 unhealthy: check http: status 404, after it had passed", "n2 skipped", "n3 skipped")
+			w.Deploy(release).Want("n1 unhealthy: check http: status 404, after passing earlier", "n2 skipped", "n3 skipped")
 		})
 	}
 }

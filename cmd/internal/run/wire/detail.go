@@ -9,7 +9,7 @@ const (
 	DetailNotKnown       = "member is not known"
 	DetailRestarted      = "the agent restarted"
 	DetailPassedAfter    = "its checks passed only after "
-	DetailReplaced       = "another run has started after the command had stopped asking"
+	DetailReplaced       = "another run started after the command stopped polling"
 	DetailEndedBefore    = "the run ended before "
 	DetailStatus         = "member is " // followed by the status
 	// DetailNoSigners is a denial that no line in the file would remedy.
@@ -17,5 +17,5 @@ const (
 	// DetailNoReply describes a member that closes each stream.
 	DetailNoReply = "no reply: HashiCorp Serf or an embedded member"
 	// DetailSilentBalancer begins the cause for a load balancer that a server cannot reach.
-	DetailSilentBalancer = "its agent does not reply"
+	DetailSilentBalancer = "its agent is not responding"
 )
