@@ -110,7 +110,9 @@ func (p *Parts) Join(member, host int) {
 
 // BeginWatch handles the push/pull of a new agent, which puts the remembered members in the view.
 func (p *Parts) BeginWatch() {
-	p.Table.MergeHandover(p.At(), &roster.PushPull{Handover: New(1).Table.WithHandover(0, new(swim.State), nil)})
+	peer := New(1)
+	handover := peer.Table.WithHandover(0, new(swim.State), nil, peer.Node.IsUnconfirmed)
+	p.Table.MergeHandover(p.At(), &roster.PushPull{Handover: handover})
 }
 
 // Depart makes a member left or failed.

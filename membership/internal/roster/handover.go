@@ -19,7 +19,10 @@ import (
 
 // WithHandover returns the user state of s with the local watch. request is the user state to which
 // s replies, or nil. If that has a worse watch, the result also has the departed members.
-func (t *Table) WithHandover(now int64, s *swim.State, request []byte) []byte {
+// isUnconfirmed is that of the failure detector.
+func (t *Table) WithHandover(
+	now int64, s *swim.State, request []byte, isUnconfirmed func(name string) bool,
+) []byte {
 	if t.cfg.HashiCorp {
 		return s.User
 	}
@@ -29,7 +32,8 @@ func (t *Table) WithHandover(now int64, s *swim.State, request []byte) []byte {
 	}
 	_, rest := splitRest(restOf(request))
 	if peer, err := decodeHandover(now, rest); err == nil {
-		h.hasList = !h.watch.isSame(peer.watch) && h.watch.beats(peer.watch, now)
+		isBetter := !h.watch.isSame(peer.watch) && h.watch.beats(peer.watch, now)
+		h.hasList = isBetter && !t.hasUnconfirmed(isUnconfirmed)
 	}
 	user := slices.Clip(s.User) // other members of a simulation share it
 	if !h.hasList {
@@ -44,6 +48,19 @@ func (t *Table) WithHandover(now int64, s *swim.State, request []byte) []byte {
 	t.keepWatch(now, h.watch)
 	h.watch = t.memory.watch
 	return appendEntries(appendHandover(user, now, h), now, t.departed(now, s.Members))
+}
+
+// hasUnconfirmed reports whether a member may have departed while the local one was cut off.
+//
+// Such a member is in neither part of a push/pull. A peer that took the list now would never hear
+// of it, and so must wait for a later push/pull.
+func (t *Table) hasUnconfirmed(isUnconfirmed func(name string) bool) bool {
+	for r := range t.each {
+		if !t.removable(r) && isUnconfirmed(r.member.Name) {
+			return true
+		}
+	}
+	return false
 }
 
 // departed returns the members that a peer does not learn from members, the table of the failure

@@ -38,7 +38,7 @@ func userState(p *parttest.Parts, request []byte) []byte {
 	y := roster.NewSyncer(&p.Table, func(string) bool { return false })
 	user := y.Encode(p.At(), wire.Clocks{Member: p.Table.Time()}, []byte{0x90})
 	user = wire.AppendValuesOffer(slices.Clip(user), "m0", 7, 7) // it must not hide the handover
-	return p.Table.WithHandover(p.At(), &swim.State{User: user}, request)
+	return p.Table.WithHandover(p.At(), &swim.State{User: user}, request, p.Node.IsUnconfirmed)
 }
 
 func merge(t testing.TB, p *parttest.Parts, user []byte) (asks bool) {
@@ -116,6 +116,20 @@ func TestOlderWatchWinsInItsFirstMinute(t *testing.T) {
 	young.BeginWatch()
 	pushPull(t, young, old)
 	testutil.Want(t, "the list", remembered(young), "m9 failed")
+}
+
+// A seed returns from an outage in which m9 has died, and a new host joins it immediately.
+func TestListWaitsUntilAllMembersAreConfirmed(t *testing.T) {
+	seed, joiner := agentAt(0, 0), agentAt(0, 0)
+	seed.BeginWatch()
+	seed.Join(9, 9)
+	seed.Node.Absent = true
+	pushPull(t, joiner, seed)
+	testutil.Want(t, "the joiner waits", joiner.Table.AwaitsList(), true)
+	seed.Depart(9, false)
+	seed.Node.Absent = false
+	pushPull(t, joiner, seed)
+	testutil.Want(t, "the list", remembered(joiner), "m9 failed")
 }
 
 func TestHandoversDoNotKeepAMemberForEver(t *testing.T) {
