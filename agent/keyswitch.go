@@ -60,7 +60,7 @@ func (a *Agent) ExpectKey(ctx context.Context, key string) error {
 // followSwitch switches to the expected key, which another member uses.
 func (a *Agent) followSwitch(expected *Keyring) {
 	// This fails only if the agent stops, or no longer expects the key.
-	_ = a.switchTo(expected, "because another member uses it")
+	_ = a.switchTo(expected, "after another member did")
 }
 
 // switchTo makes the expected key the only one, and announces that to some members. It does not
@@ -76,7 +76,7 @@ func (a *Agent) switchTo(expected *Keyring, why string) error {
 		if err := l.replaceAllKeys(now, expected); err != nil {
 			return err
 		}
-		a.log.Printf(journal.Info, "agent", "switched to a new encryption key %s, and removed all others", why)
+		a.log.Printf(journal.Info, "agent", "switched to a new encryption key %s, and removed all other keys", why)
 		view := l.cluster.View()
 		a.wg.Go(func() { a.announceToSome(view) })
 		return nil

@@ -195,9 +195,9 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"silence, but it sends", gone(diag.NoAnswer, heard(address(2))), " => open .* with: ip neigh show 10.0.0.2$"},
 		{"silence in a tunnel", gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.link.hardware = "" }), "may be dropping the packets => ping .* route to it; if the member is gone"},
 
-		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => compare .* rename the keyring file.*#if-a-host-missed-the-lock-out"},
+		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => if either host missed a lock-out.*#if-a-host-missed-the-lock-out; compare .* rename the keyring file"},
 		{"other key everywhere", everywhere(gone(diag.OtherKey)), "^fail key: 3 members .*start with this host"},
-		{"missed install", gone(diag.LacksKey), "one side missed a key change => compare primary_keys .*the cluster's newest key"},
+		{"missed install", gone(diag.LacksKey), "one side missed a key change => .*; compare primary_keys .*the cluster's newest key"},
 		{"packets with another label", everywhere(func(e *evidence, p *peer) {
 			noUDP(e, p)
 			p.labelDropped, p.callback = true, streams(diag.Closed, 3)

@@ -23,7 +23,7 @@ func (k *keyRun) expect(key string) error {
 	if k.json {
 		return writeJSON(k.program.stdout, map[string]any{"action": keyExpect.flag})
 	}
-	k.announce("This agent expects the new key for an hour")
+	k.announce("This agent is ready to switch to the new key; run -switch within an hour")
 	return nil
 }
 
@@ -45,10 +45,10 @@ func (k *keyRun) switchWithout(names []string) error {
 		return writeJSON(k.program.stdout, k.lockOutFields(keySwitch, r))
 	}
 	k.warn()
-	k.announce(fmt.Sprintf("Only the new key is accepted, by %s; now put it in their key files and in your images",
+	k.announce(fmt.Sprintf("The new key is now the only key on %s; put it in their key files and in your images",
 		display.Count(r.NumResp, "member")))
 	k.announce("If a trusted host was down, reset it when it is back; see the manual: keys.md#if-a-host-missed-the-lock-out")
-	k.announce("Any host with the old key could change values; review them with serf values -history")
+	k.announce("Any host with the old key could have changed values; review them with serf values -history")
 	return nil
 }
 

@@ -68,7 +68,7 @@ func (p *program) values(c *cli.Context) error {
 	switch {
 	case actions > 1, c.Count("import") > 1:
 		// The status 0 would hide that only one has had an effect.
-		return usageFailure("Specify only one of a change, -undo, -get and -history.")
+		return usageFailure("Specify only one of -undo, -get, -history, or a change with -set, -delete or -import.")
 	case isWrite:
 		return p.setValues(c)
 	case c.IsSet("undo"):

@@ -16,8 +16,8 @@ var ErrTooLong = fmt.Errorf("a value can be at most %d bytes", TextBytesMax)
 // Check returns an error unless name can have the text.
 func Check(name, text string) error {
 	if !isName(name) {
-		return fmt.Errorf("invalid name %.80q: want a letter or digit followed by up to %d "+
-			"letters, digits, dots, dashes or underscores", name, NameBytesMax-1)
+		return fmt.Errorf("invalid name %.80q: a name must start with a letter or digit, and can "+
+			"have up to %d letters, digits, dots, dashes or underscores", name, NameBytesMax)
 	}
 	if err := checkText(text); err != nil {
 		return fmt.Errorf("invalid value for %s: %w", name, err)

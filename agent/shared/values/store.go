@@ -270,7 +270,7 @@ func (s *Store) write(ctx context.Context, user string,
 	choose func(valuetable.Table) (map[string]string, error)) (valuetable.Result, error) {
 	// The stamp must exceed those of earlier writes that this agent has missed.
 	if err := s.refresh(ctx); err != nil {
-		return valuetable.Result{}, fmt.Errorf("the value was not changed: %w", err)
+		return valuetable.Result{}, fmt.Errorf("nothing was changed: %w", err)
 	}
 	var (
 		texts    map[string]string

@@ -137,7 +137,7 @@ func (a *agentProcess) joinRisks(next config.Config) (risks []doctor.Check) {
 	remembersMembers := keepsSnapshot && applied.RejoinAfterLeave && next.RejoinAfterLeave
 	findsMembers := start.other.Load() || retry.other.Load() || next.Discover != ""
 	if len(others) > 0 && !remembersMembers && !findsMembers {
-		add(restartRisk("the agent may not rejoin after a restart, because no join address belongs to another alive member",
+		add(restartRisk("the agent might not rejoin after a restart, because no join address points to another live member",
 			fmt.Sprintf("add %v to retry_join", others[0].Addr)), start.unknown.Load() || retry.unknown.Load())
 	}
 	return risks

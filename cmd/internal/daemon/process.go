@@ -225,7 +225,8 @@ func (a *agentProcess) start() error {
 	return nil
 }
 
-// abortStart stops what start has started, without waiting for event handlers.
+// abortStart stops what start has started, without waiting for event handlers. It does not close the
+// servers for RPC and HTTP, so a step that can fail after they have started must close them itself.
 func (a *agentProcess) abortStart() {
 	canceled, cancel := context.WithCancel(context.Background())
 	cancel()

@@ -48,7 +48,7 @@ func (p *page) value(name string, fallback ...string) (string, error) {
 	p.asked[name] = text
 	switch {
 	case isUnprintable(text):
-		return "", badValue{name, "may have only letters, digits and -._:/+@"}
+		return "", badValue{name, "may contain only letters, digits and -._:/+@"}
 	case text != "":
 		return text, nil
 	case len(fallback) == 1:

@@ -100,7 +100,7 @@ func TestRisksOfARestart(t *testing.T) {
 			snapshot := fmt.Sprintf(`"snapshot_path": %q, "rejoin_after_leave": true`, filepath.Join(w.TempDir(), "snapshot"))
 			for _, keys := range []string{"", snapshot, `"start_join": ["` + a.Bind + `"]`, `"retry_join": ["127.0.0.1:1"]`} {
 				w.setKeys(a, keys)
-				w.risks(a, "may not rejoin")
+				w.risks(a, "might not rejoin")
 			}
 			w.setKeys(a, fmt.Sprintf(`"retry_join": [%q]`, w.part(w.advice, `add (\S+) to retry_join`)))
 			w.restartSafely(a)
@@ -110,9 +110,9 @@ func TestRisksOfARestart(t *testing.T) {
 			other := w.start(1)[0]
 			w.risks(a)
 			w.stop(seed)
-			w.risks(a, "no address in start_join", "may not rejoin")
+			w.risks(a, "no address in start_join", "might not rejoin")
 			w.setKeys(a, joins+`, "retry_max_attempts": 1`)
-			w.risks(a, "no address in retry_join", "may not rejoin")
+			w.risks(a, "no address in retry_join", "might not rejoin")
 			w.setKeys(a, fmt.Sprintf(`"start_join": ["SEED"], "retry_join": [%q]`, other.Bind))
 			w.risks(a, "no address in start_join")
 			w.follow("move the addresses from start_join", "remove retry_max_attempts")

@@ -193,9 +193,9 @@ func (l *List) reservesOutnumber(now time.Time) bool {
 func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, reason string) {
 	switch {
 	case e.isBusy && e.Claim == down:
-		return true, "announced as down, but no other server is known to be much faster"
+		return true, "announced as down, but it may only be busy: no other server is known to be much faster"
 	case e.isBusy:
-		return true, e.doubt + ", and its check times out, but no other server is known to be much faster"
+		return true, e.doubt + ", and its check times out, but it may only be busy: no other server is known to be much faster"
 	case !e.needsCheck(), e.doubt == doubtUnanswered && e.Passes:
 		// A few lost packets must not log a new reason for every server.
 		return e.Claim == up, string(e.Claim)

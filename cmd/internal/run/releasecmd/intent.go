@@ -84,7 +84,7 @@ func (i intent) describeDrains(balancers []string) string {
 	case len(balancers) == 0:
 		return none + "none has the tag " + servicetag.Name(i.service).ListsKey() + "."
 	case i.isRollback:
-		return "servers will drain as usual, but no load balancer will confirm it: a rollback does not wait for " + names + "."
+		return "servers will drain as usual, but no load balancer will confirm the drains: a rollback does not wait for " + names + "."
 	case len(exempt) == len(i.servers):
 		return none + "no server waits for " + names + ": " + release.ListNames(exempt) + "."
 	case len(exempt) > 0:

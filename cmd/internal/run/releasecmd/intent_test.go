@@ -89,7 +89,7 @@ func TestPlanNamesWhoConfirmsDrains(t *testing.T) {
 		s.Crash(3)
 		s.Pass(time.Minute)
 		wantPlan(s, s.Release("v1"), "roll back from v4 to v1 on 2 servers."+nothingUndoes,
-			"servers will drain as usual, but no load balancer will confirm it: a rollback does not wait for n2, n3.")
+			"servers will drain as usual, but no load balancer will confirm the drains: a rollback does not wait for n2, n3.")
 	})
 }
 
