@@ -115,6 +115,47 @@ func TestSuspendedMemberLearnsOfAFailure(t *testing.T) {
 	s.wantDeparted("after the suspension", "n3 failed", s.hosts[:3]...)
 }
 
+// The seed does not know yet which of its peers have survived its suspension.
+func TestNewHostJoinsASeedThatHasJustResumed(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		meanwhile func(s *site)
+		known     []string // to the joiner from the start
+		departed  string   // in the end
+	}{
+		{"nothing happens", func(*site) {}, []string{"n1", "n2", "n3"}, "n3 failed"},
+		{"all peers die", func(s *site) { s.switchOff(s.hosts[1:3]...) },
+			[]string{"n1", "n2", "n3"}, "n1 failed, n2 failed, n3 failed"},
+		{"a peer is pruned", func(s *site) {
+			s.kill(s.hosts[2])
+			s.prune(s.hosts[1], s.hosts[2])
+		}, []string{"n1", "n3"}, "n3 failed"},
+	} {
+		for delay := time.Duration(0); delay < 5*time.Second; delay += 700 * time.Millisecond {
+			s := newSite(t, 4, withLAN)
+			s.run(pastBoot)
+			seed := s.hosts[0]
+			s.kill(s.hosts[3])
+			resume := seed.suspend()
+			c.meanwhile(s)
+			s.run(2 * time.Minute)
+			resume()
+			s.run(delay)
+			joiner := s.addHost()
+			s.boot(joiner, seed)
+			when := fmt.Sprintf("%s, joined after %v", c.name, delay)
+			known := namesOf(joiner.View().Known())
+			for _, name := range c.known {
+				if !slices.Contains(known, name) {
+					t.Errorf("%s: the joiner knows only %v, want %s, too", when, known, name)
+				}
+			}
+			s.run(5 * time.Minute)
+			s.wantDeparted(when, c.departed, seed, joiner)
+		}
+	}
+}
+
 // No member that is present has seen the prune, so none can repeat it.
 func TestPrunedFleetStaysPrunedForAHostThatWasOff(t *testing.T) {
 	for name, peers := range map[string][]configure{"with a watch": nil, "without": {withoutWatch}} {

@@ -32,8 +32,7 @@ func (t *Table) WithHandover(
 	}
 	_, rest := splitRest(restOf(request))
 	if peer, err := decodeHandover(now, rest); err == nil {
-		isBetter := !h.watch.isSame(peer.watch) && h.watch.beats(peer.watch, now)
-		h.hasList = isBetter && !t.hasUnconfirmed(isUnconfirmed)
+		h.hasList = !h.watch.isSame(peer.watch) && h.watch.beats(peer.watch, now)
 	}
 	user := slices.Clip(s.User) // other members of a simulation share it
 	if !h.hasList {
@@ -47,20 +46,22 @@ func (t *Table) WithHandover(
 	// If the local watch has not begun, it begins here, so that the peer takes it with the list.
 	t.keepWatch(now, h.watch)
 	h.watch = t.memory.watch
-	return appendEntries(appendHandover(user, now, h), now, t.departed(now, s.Members))
+	list := append(t.unconfirmed(now, isUnconfirmed), t.departed(now, s.Members)...)
+	return appendEntries(appendHandover(user, now, h), now, list)
 }
 
-// hasUnconfirmed reports whether a member may have departed while the local one was cut off.
+// unconfirmed returns the members that may have departed while the local one was cut off.
 //
-// Such a member is in neither part of a push/pull. A peer that took the list now would never hear
-// of it, and so must wait for a later push/pull.
-func (t *Table) hasUnconfirmed(isUnconfirmed func(name string) bool) bool {
+// The table of a push/pull omits them. A new host that joins in that moment would otherwise never
+// hear of one that has died.
+func (t *Table) unconfirmed(now int64, isUnconfirmed func(name string) bool) []*remembered {
+	var list []*remembered
 	for r := range t.each {
-		if !t.removable(r) && isUnconfirmed(r.member.Name) {
-			return true
+		if !t.removable(r) && isUnconfirmed(r.member.Name) && !t.isBeingPruned(now, r) {
+			list = append(list, t.presumedEntry(now, r))
 		}
 	}
-	return false
+	return list
 }
 
 // departed returns the members that a peer does not learn from members, the table of the failure
@@ -78,7 +79,7 @@ func (t *Table) departed(now int64, members []swim.MemberState) []*remembered {
 		// A member that joins ignores suspects, and would never hear of their failure.
 		if m.Status == swim.Suspect && t.IsPresent(m.Info.Name) {
 			if r := t.find(m.Info.Name); !t.isBeingPruned(now, r) {
-				add(t.suspectEntry(now, r))
+				add(t.presumedEntry(now, r))
 			}
 		}
 	}
@@ -99,8 +100,8 @@ func (t *Table) departed(now int64, members []swim.MemberState) []*remembered {
 	return append(failed, left...)
 }
 
-// suspectEntry describes a suspect as what it becomes unless it refutes the suspicion.
-func (t *Table) suspectEntry(now int64, r *record) *remembered {
+// presumedEntry describes a member as what it becomes unless it turns out to be alive.
+func (t *Table) presumedEntry(now int64, r *record) *remembered {
 	status := eventbus.StatusFailed
 	if r.member.Status == eventbus.StatusLeaving {
 		status = eventbus.StatusLeft

@@ -119,15 +119,11 @@ func TestOlderWatchWinsInItsFirstMinute(t *testing.T) {
 }
 
 // A seed returns from an outage in which m9 has died, and a new host joins it immediately.
-func TestListWaitsUntilAllMembersAreConfirmed(t *testing.T) {
+func TestListHasUnconfirmedMembers(t *testing.T) {
 	seed, joiner := agentAt(0, 0), agentAt(0, 0)
 	seed.BeginWatch()
 	seed.Join(9, 9)
 	seed.Node.Absent = true
-	pushPull(t, joiner, seed)
-	testutil.Want(t, "the joiner waits", joiner.Table.AwaitsList(), true)
-	seed.Depart(9, false)
-	seed.Node.Absent = false
 	pushPull(t, joiner, seed)
 	testutil.Want(t, "the list", remembered(joiner), "m9 failed")
 }
