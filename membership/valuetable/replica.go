@@ -28,7 +28,7 @@ type Replica struct {
 	// Unfetched is empty unless fetches keep failing, so that the table may be outdated. It is then
 	// the member of the latest attempt.
 	Unfetched string
-	// FetchesFailed counts the fetches that did not get a reply.
+	// FetchesFailed counts the fetches that did not get a valid reply.
 	FetchesFailed uint64
 }
 

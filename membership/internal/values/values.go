@@ -58,7 +58,7 @@ type Keeper struct {
 	// no fetch starts before retryAt.
 	useless int
 	retryAt int64
-	// failed counts the fetches without a reply since the table last seemed current. Beyond
+	// failed counts the fetches without a valid reply since the table last seemed current. Beyond
 	// retriesMax, Replica.Unfetched is set.
 	failed int
 	// newest is the highest stamp in any offer, and differedAt the time of the latest offer that
