@@ -151,7 +151,7 @@ func (c *conclusion) paths() {
 		c.add(Warn, "paths", fmt.Sprintf("run serf doctor on %s, which tests that path; %s", first.helper.inRemedy(), cmp.Or(hairpin(from, to), open)),
 			"some members respond to this agent but not to each other: %s", shorten(broken))
 	case working > 0:
-		c.ok("paths", "%s of other members can reach each other over UDP", count(working, "pair"))
+		c.ok("paths", "other members can reach each other over UDP (%s tested)", count(working, "pair"))
 	}
 }
 

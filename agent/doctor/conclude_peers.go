@@ -164,7 +164,7 @@ func (p *peer) history() string {
 	if p.failure.Cause == "" {
 		return ""
 	}
-	return fmt.Sprintf("; last failure of %s %v ago (%v)", quote(p.name), p.failedFor.Round(time.Second), p.failure)
+	return fmt.Sprintf("; %s last failed %v ago (%v)", quote(p.name), p.failedFor.Round(time.Second), p.failure)
 }
 
 // isSilent reports whether there is no sign of the agent or the host of a member. A rejection is
@@ -552,7 +552,7 @@ func (c *conclusion) mismatch(p *peer) finding {
 		f.text, f.remote = "this agent's primary key is not installed there: one side missed a key change", true
 		f.remedy = afterLockOut + "; " + compareKeys + "; " + replaceKey
 	case outcome == diag.OtherKey:
-		f.code, f.text = "other-key", "uses another encryption key, not this agent's"
+		f.code, f.text = "other-key", "uses a different encryption key from this agent"
 		f.remedy = afterLockOut + "; " + compareKeys + "; " + replaceKey
 		if c.local.SendsLabel {
 			f.text, f.remedy = f.text+", or has no cluster label", compareLabels+"; "+f.remedy

@@ -159,7 +159,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"killed", gone(diag.Refused), "^warn peer: n2 .*the agent has stopped.*serf force-leave -prune n2$"},
 		{"killed and named", gone(diag.Refused, func(e *evidence, _ *peer) {
 			e.local.named, e.members[0].failure, e.members[0].failedFor = "n2", agent.Failure{Cause: agent.CauseReported, Reporter: "n3"}, time.Minute
-		}), `^fail peer: n2 .*the agent has stopped.*; last failure of n2 1m0s ago \(reported by n3\)`},
+		}), `^fail peer: n2 .*the agent has stopped.*; n2 last failed 1m0s ago \(reported by n3\)`},
 		{"frozen", gone(diag.Silent), "^fail peer: .*frozen.* or a hung program.* => .*ss -ltnp"},
 		{"one silent stream", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.stream.add(diag.Silent, nil) }), "no answer: its host may"},
 		{"unplugged", gone(diag.HostDown), "no host was found"},

@@ -57,7 +57,7 @@ func (d *Doctor) localConcerns() (list []verdict.Concern) {
 		return nil
 	}
 	for _, check := range d.cfg.LocalFindings() {
-		summary := "serf doctor warns about " + cmp.Or(localSubjects[check.ID], "it")
+		summary := "serf doctor found a problem with " + cmp.Or(localSubjects[check.ID], "it")
 		if check.Code == "values-stale" {
 			// Its handlers and templates may use the address of a database that was replaced.
 			summary = "its values may be outdated"

@@ -189,7 +189,7 @@ func TestUsageErrorsAreShort(t *testing.T) {
 		{"members -rpc-adr=x", "hint: did you mean -rpc-addr?"},
 		{"join", "At least one address to join must be specified.\n\nUsage: serf join [options] address ...\n" +
 			"hint: run serf join -h to list all options\n"},
-		{"keys", "Usage: serf keys [options]...\nhint: specify -install, -use, -remove, -rotate or -list\n"},
+		{"keys", "Usage: serf keys [options]...\nhint: specify -install, -use, -remove, -rotate, -expect, -switch or -list\n"},
 		{"tags", "hint: specify -set, -delete or -list\n"},
 		{"event", "An event name must be specified.\n"}, {"query", "A query name must be specified.\n"},
 		{"force-leave", "A node name must be specified to force leave.\n"},

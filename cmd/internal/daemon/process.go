@@ -285,7 +285,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 func (a *agentProcess) logKeyring(keys [][]byte, isNew bool) {
 	path := a.config.KeyringFile
 	if isNew {
-		a.log.Printf(journal.Info, "agent", "Created keyring with %d keys in %s", len(keys), path)
+		a.log.Printf(journal.Info, "agent", "Created keyring file %s", path)
 	} else if path != "" {
 		a.log.Printf(journal.Info, "agent", "Restored keyring with %d keys from %s", len(keys), path)
 	}

@@ -107,7 +107,7 @@ func TestRestartWithOtherRightsConfirmsUnlessItMayOnlyRead(t *testing.T) {
 					return
 				}
 				wantConfirmation(t, err, "")
-				wantFinding(t, &f, doctor.OK, "keeps /web.conf current")
+				wantFinding(t, &f, doctor.OK, "is keeping /web.conf up to date")
 			})
 		}
 	}

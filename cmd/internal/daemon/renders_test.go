@@ -33,7 +33,7 @@ func TestRenderedFileIsCurrentStaleOrGone(t *testing.T) {
 		first, disconnect := context.WithCancel(t.Context())
 		testutil.Require(t, f.report(first, "/web", ""))
 		f.forgetGone(nil)
-		wantFinding(t, &f, doctor.OK, "keeps /web current")
+		wantFinding(t, &f, doctor.OK, "is keeping /web up to date")
 		for range 2 {
 			time.Sleep(5 * time.Second)
 			testutil.Require(t, f.report(first, "/web", "disk\nfull"))
@@ -43,7 +43,7 @@ func TestRenderedFileIsCurrentStaleOrGone(t *testing.T) {
 		wantFinding(t, &f, doctor.Warn, "/web is no longer being updated")
 
 		testutil.Require(t, f.report(t.Context(), "/web", ""))
-		wantFinding(t, &f, doctor.OK, "keeps /web current")
+		wantFinding(t, &f, doctor.OK, "is keeping /web up to date")
 		time.Sleep(renderSilenceMax + time.Second)
 		wantFinding(t, &f, doctor.Warn, "has exited or is frozen, and last reported 31s ago")
 		f.forgetGone(nil)
@@ -115,7 +115,7 @@ func TestReaderCannotOverruleABetterSender(t *testing.T) {
 		connection, disconnect := context.WithCancel(t.Context())
 		testutil.Require(t, f.take(connection, c.render, rpc.RenderReport{File: "/web"}))
 		testutil.Require(t, f.take(t.Context(), c.other, rpc.RenderReport{File: "/web", Problem: "false alarm"}))
-		wantFinding(t, &f, doctor.OK, "keeps /web current")
+		wantFinding(t, &f, doctor.OK, "is keeping /web up to date")
 		disconnect()
 		if c.other == asRoot {
 			continue // root may have restarted the command with a weaker token

@@ -90,7 +90,7 @@ func explainIndex(err error, empty []query) error {
 }
 
 func unknownField(field string) error {
-	return fmt.Errorf("unknown field .%s: want one of .%s%s", field, strings.Join(fieldNames, " ."), substituteFor("."+field))
+	return fmt.Errorf("unknown field .%s: the valid fields are .%s%s", field, strings.Join(fieldNames, ", ."), substituteFor("."+field))
 }
 
 // explainPath adds advice to the error about a -template that cannot be read.
@@ -142,7 +142,7 @@ func parseQuery(text string, options []string) (q query, _ error) {
 }
 
 func missingCheck(service string) error {
-	return fmt.Errorf("the service %q has no -check: want -check=%[2]s=/PATH, -check=%[2]s=tcp or -check=%[2]s=none%s",
+	return fmt.Errorf("the service %q has no -check: add -check=%[2]s=/PATH, -check=%[2]s=tcp or -check=%[2]s=none%s",
 		service, toWord(service), tagAdvice(service))
 }
 

@@ -179,7 +179,7 @@ func TestKeysAndLabels(t *testing.T) {
 			w.startWithKeyrings(1)
 			other := w.Add(process.Ours, w.keyFlag(key2), "-keyring-file="+filepath.Join(w.TempDir(), "keyring"))
 			w.Join(other)
-			w.replaceKeys(w.diagnose(other, "^fail key: .*: uses another encryption key, not this agent's => "))
+			w.replaceKeys(w.diagnose(other, "^fail key: .*: uses a different encryption key from this agent => "))
 			w.AwaitAgreement()
 		},
 		"other-label": func(w *world) {

@@ -23,7 +23,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m := append(w.start(2), w.start(1, "-node=it's $(gone)")...)
 			m[2].Kill()
 			a := w.witness(m[2], m[:2]...)
-			const want = "^fail peer: it's.*host is refusing connections: the agent has stopped.*; last failure .*agent stopped"
+			const want = "^fail peer: it's.*host is refusing connections: the agent has stopped.*; .* last failed .*agent stopped"
 			w.paste(a, w.part(w.match(w.settle(a, []string{m[2].Node}, want), want), "serf force-leave .*"))
 			w.cured(a)
 		},

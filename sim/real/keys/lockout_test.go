@@ -17,7 +17,7 @@ func TestLockOutRefusesMistakesAndThenSucceeds(t *testing.T) {
 	s.keys(n1, "-expect="+s.key, 1, "already had that key", "generate a new one")
 
 	leaked := newKey()
-	s.keys(n1, "-expect="+leaked, 0, "expects the new key")
+	s.keys(n1, "-expect="+leaked, 0, "ready to switch to the new key")
 	s.keys(n1, "-rotate="+leaked+" -without=n4", 1, "-without requires -switch")
 	s.keys(n1, "-rotate="+leaked, 1, "use serf keys -switch")
 	s.keys(n1, "-switch -without=n4", 1, "no other member expects the key", "n2  does not expect the key")
@@ -31,7 +31,7 @@ func TestLockOutRefusesMistakesAndThenSucceeds(t *testing.T) {
 	s.wantOnly(s.key, 4)
 
 	s.keys(n3, "-expect="+key, 0)
-	s.keys(n2, "-switch -without=n4", 0, "Locked out and removed: n4\n", "by 3 members",
+	s.keys(n2, "-switch -without=n4", 0, "Locked out and removed: n4\n", "only key on 3 members",
 		"keys.md#if-a-host-missed-the-lock-out\n", "serf values -history\n")
 	testutil.WantEqual(t, "the keys of n4", s.keyring(n4), []string{s.key})
 	n4.Kill()

@@ -25,12 +25,14 @@ func (c Config) ReleaseServices() (services []string) {
 // releaseErrors returns an error for each setting that a release handler lacks.
 func (c Config) releaseErrors() (errs []error) {
 	for _, service := range c.ReleaseServices() {
-		needs := func(what string) { errs = append(errs, fmt.Errorf("%s%s needs %s", releasePrefix, service, what)) }
+		needs := func(what string) {
+			errs = append(errs, fmt.Errorf("the handler %s%s needs %s", releasePrefix, service, what))
+		}
 		if !slices.ContainsFunc(c.Checks, func(text string) bool { return strings.HasPrefix(text, service+"=") }) {
 			needs(fmt.Sprintf("a check named %q in 'checks' (-check)", service))
 		}
 		if c.ReleaseFile == "" {
-			needs("release_file, such as /var/lib/serf/releases.json")
+			needs("release_file to be set, for example to /var/lib/serf/releases.json")
 		}
 		if c.AllowedSignersFile == "" {
 			needs("allowed_signers_file")

@@ -191,11 +191,12 @@ func (l *List) reservesOutnumber(now time.Time) bool {
 //
 // The reason must stay the same while nothing changes, because each new text is a Change.
 func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, reason string) {
+	const mayBeBusy = "it may just be busy (no other server is clearly responding faster)"
 	switch {
 	case e.isBusy && e.Claim == down:
-		return true, "announced as down, but it may only be busy: no other server is known to be much faster"
+		return true, "announced as down, but " + mayBeBusy
 	case e.isBusy:
-		return true, e.doubt + ", and its check times out, but it may only be busy: no other server is known to be much faster"
+		return true, e.doubt + ", and its check times out, but " + mayBeBusy
 	case !e.needsCheck(), e.doubt == doubtUnanswered && e.Passes:
 		// A few lost packets must not log a new reason for every server.
 		return e.Claim == up, string(e.Claim)
