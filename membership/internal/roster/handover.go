@@ -46,27 +46,14 @@ func (t *Table) WithHandover(
 	// If the local watch has not begun, it begins here, so that the peer takes it with the list.
 	t.keepWatch(now, h.watch)
 	h.watch = t.memory.watch
-	list := append(t.unconfirmed(now, isUnconfirmed), t.departed(now, s.Members)...)
-	return appendEntries(appendHandover(user, now, h), now, list)
-}
-
-// unconfirmed returns the members that may have departed while the local one was cut off.
-//
-// The table of a push/pull omits them. A new host that joins in that moment would otherwise never
-// hear of one that has died.
-func (t *Table) unconfirmed(now int64, isUnconfirmed func(name string) bool) []*remembered {
-	var list []*remembered
-	for r := range t.each {
-		if !t.removable(r) && isUnconfirmed(r.member.Name) && !t.isBeingPruned(now, r) {
-			list = append(list, t.presumedEntry(now, r))
-		}
-	}
-	return list
+	return appendEntries(appendHandover(user, now, h), now, t.departed(now, s.Members, isUnconfirmed))
 }
 
 // departed returns the members that a peer does not learn from members, the table of the failure
 // detector. The failed ones come first.
-func (t *Table) departed(now int64, members []swim.MemberState) []*remembered {
+func (t *Table) departed(
+	now int64, members []swim.MemberState, isUnconfirmed func(name string) bool,
+) []*remembered {
 	var failed, left []*remembered
 	add := func(x *remembered) {
 		if x.member.Status == eventbus.StatusLeft {
@@ -95,6 +82,14 @@ func (t *Table) departed(now int64, members []swim.MemberState) []*remembered {
 	for _, x := range t.rememberedList() {
 		if !x.isPrivate || x.hasExpiredWhileDown {
 			add(x)
+		}
+	}
+	// The table of a push/pull also omits the members that may have departed while the local one was
+	// cut off. A host that joins in that moment would never hear of one that has died. Most of them
+	// are alive, so they follow the known failures.
+	for r := range t.each {
+		if !t.removable(r) && isUnconfirmed(r.member.Name) && !t.isBeingPruned(now, r) {
+			add(t.presumedEntry(now, r))
 		}
 	}
 	return append(failed, left...)

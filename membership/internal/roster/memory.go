@@ -62,8 +62,8 @@ type remembered struct {
 	ltime  uint64           // of the last intent
 	// hasTags is false for a member from a snapshot without tags.
 	hasTags bool
-	// isPresumed reports that no member has seen it fail: it was alive in a snapshot, a suspect, or
-	// unconfirmed at a peer.
+	// isPresumed reports that no member is known to have seen it fail: it was alive in a snapshot, a
+	// suspect, or unconfirmed at a peer.
 	isPresumed bool
 	// isPrivate reports that the cluster does not list it, but may only have forgotten it. It is
 	// still contacted, and blocks a change of the keys.
