@@ -27,9 +27,9 @@ const switchFanout = 16
 var (
 	errPlaintext = errors.New("this agent accepts or sends unencrypted messages, so no key locks a host out; " +
 		"restart it without those settings")
-	errNotExpected = errors.New("this agent is not expecting a key; if serf keys -list does not show the new key, " +
-		"run serf keys -expect on all trusted hosts; " +
-		"otherwise run serf force-leave -prune for each excluded member that is still listed")
+	errNotExpected = errors.New("this agent is not expecting a key; run serf keys -expect on all trusted hosts first; " +
+		"if serf keys -list already shows the new key, the switch has happened, " +
+		"so just run serf force-leave -prune for each excluded member that is still listed")
 )
 
 // ExpectKey gives this agent a new key of 16, 24 or 32 bytes, in base64, for a lock-out: see

@@ -552,7 +552,7 @@ func (c *conclusion) mismatch(p *peer) finding {
 		f.text, f.remote = "this agent's primary key is not installed there: one side missed a key change", true
 		f.remedy = afterLockOut + "; " + compareKeys + "; " + replaceKey
 	case outcome == diag.OtherKey:
-		f.code, f.text = "other-key", "uses a different encryption key from this agent"
+		f.code, f.text = "other-key", "the encryption key there differs from this agent's"
 		f.remedy = afterLockOut + "; " + compareKeys + "; " + replaceKey
 		if c.local.SendsLabel {
 			f.text, f.remedy = f.text+", or has no cluster label", compareLabels+"; "+f.remedy

@@ -41,8 +41,8 @@ func (r *run) checkLastRelease(s verdict.Service) {
 	for _, release := range s.Installing {
 		r.ok("release", "%s", s.Describe(release))
 	}
-	remedy := fmt.Sprintf("to see what each server runs now: serf release -list -service=%s; "+
-		"any new release clears this warning, including one of the wanted version; "+
+	remedy := fmt.Sprintf("run serf release -list -service=%s to see what each server is running; "+
+		"to clear this warning, release any version, even the current one; "+
 		"see the manual: reference/release.md#a-release-goes-wrong",
 		journal.ShellWord(s.Name))
 	warn := func(release verdict.Release, outcome string) {

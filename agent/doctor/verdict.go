@@ -44,10 +44,13 @@ func (d *Doctor) Verdict() verdict.Verdict {
 	return m.verdict.With(slices.Concat(m.concerns, d.localConcerns(), m.ofReleases))
 }
 
-// localSubjects says what the findings with an ID are about.
-var localSubjects = map[string]string{
-	"service": "its services", "release": "its releases", "render": "its rendered files", "handlers": "its event handlers",
-	"values": "its values",
+// localSummaries describes the findings with an ID, without their details.
+var localSummaries = map[string]string{
+	"service":  "a service has a problem",
+	"release":  "a release has a problem",
+	"render":   "a rendered file has a problem",
+	"handlers": "an event handler has a problem",
+	"values":   "its values have a problem",
 }
 
 // localConcerns returns one concern for each test that has a warning in Config.LocalFindings. Their
@@ -57,7 +60,7 @@ func (d *Doctor) localConcerns() (list []verdict.Concern) {
 		return nil
 	}
 	for _, check := range d.cfg.LocalFindings() {
-		summary := "serf doctor found a problem with " + cmp.Or(localSubjects[check.ID], "it")
+		summary := cmp.Or(localSummaries[check.ID], "there is a problem")
 		if check.Code == "values-stale" {
 			// Its handlers and templates may use the address of a database that was replaced.
 			summary = "its values may be outdated"

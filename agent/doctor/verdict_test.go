@@ -165,7 +165,7 @@ func TestVerdictDoesNotQuoteLocalFindings(t *testing.T) {
 		finding := Check{ID: "release", Result: Warn, Text: "install failed: password=secret"}
 		v := New(Config{Agent: w.Agents[0], LocalFindings: func() []Check { return []Check{finding, finding} }}).Verdict()
 		testutil.Want(t, "result", v.Result, verdict.Warn)
-		testutil.Want(t, "text", v.Text, "Needs attention: n0: serf doctor found a problem with its releases")
+		testutil.Want(t, "text", v.Text, "Needs attention: n0: a release has a problem")
 		testutil.Want(t, "concerns", len(v.Concerns), 1)
 	})
 }

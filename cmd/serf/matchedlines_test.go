@@ -16,7 +16,7 @@ var matchedLines = map[string][]string{
 	},
 	`'Received event|Not logging'`: {`"Received event: %s"`, `"Not logging every %s`},
 	`" = (down: |no result)"`:      {`"down: "`, `"no result yet"`},
-	`'Value db.host'`:              {`"Value %s is now %q`},
+	`'Value db.host'`:              {`"Value %s is now %q`, `"Value %s was deleted`},
 	`member-failed`:                {`"member-failed"`},
 }
 

@@ -103,7 +103,7 @@ func TestUnconfirmedUndoIsNotToBeRepeated(t *testing.T) {
 	})
 	stdout, stderr, status := runOn(fakeAgent(t, rpc.ServerConfig{Values: undo}), true, "values", "-undo=a", "-undo=b")
 	testutil.Want(t, "the status", status, exitUnconfirmed)
-	if !strings.HasPrefix(stdout, "a is now \"db1\"\nb is now not set\n") || !strings.Contains(stderr, "use -set or -delete") {
+	if !strings.HasPrefix(stdout, "a is now \"db1\"\nb is no longer set\n") || !strings.Contains(stderr, "use -set or -delete") {
 		t.Errorf("got %q and %q", stdout, stderr)
 	}
 }

@@ -145,7 +145,11 @@ func valueResultText(r rpc.ValueResult) string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	for _, name := range slices.Sorted(maps.Keys(r.Restored)) {
-		add("%s is now %s", printable(name), quotedValue(r.Restored[name]))
+		if text := r.Restored[name]; text == "" {
+			add("%s is no longer set", printable(name))
+		} else {
+			add("%s is now %q", printable(name), text)
+		}
 	}
 	add("Members that have the change: %d", r.Members)
 	if r.Unasked > 0 {

@@ -66,6 +66,17 @@ func (s *Store) Status() Status {
 	return status
 }
 
+// describeChange returns the log line for a change. An empty text means that the name is not set.
+func describeChange(name string, c valuetable.Change) string {
+	switch {
+	case c.Value == "":
+		return fmt.Sprintf("Value %s was deleted by %s; it was %q", name, Author(c), c.Previous)
+	case c.Previous == "":
+		return fmt.Sprintf("Value %s is now %q, set by %s; it was not set before", name, c.Value, Author(c))
+	}
+	return fmt.Sprintf("Value %s is now %q, set by %s; it was %q", name, c.Value, Author(c), c.Previous)
+}
+
 // record logs each name that a new table has changed. All of them make one event, so that an import
 // does not displace the other recent events.
 func (s *Store) record(changes map[string]valuetable.Change) {
@@ -78,8 +89,7 @@ func (s *Store) record(changes map[string]valuetable.Change) {
 	for _, name := range names {
 		c := changes[name]
 		authors = append(authors, Author(c))
-		s.cfg.Log.Printf(journal.Info, component, "Value %s is now %q, set by %s; it was %q",
-			name, c.Value, Author(c), c.Previous)
+		s.cfg.Log.Printf(journal.Info, component, "%s", describeChange(name, c))
 	}
 	slices.Sort(authors)
 	plain := func(text string) string { return text }

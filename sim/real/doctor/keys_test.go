@@ -179,7 +179,7 @@ func TestKeysAndLabels(t *testing.T) {
 			w.startWithKeyrings(1)
 			other := w.Add(process.Ours, w.keyFlag(key2), "-keyring-file="+filepath.Join(w.TempDir(), "keyring"))
 			w.Join(other)
-			w.replaceKeys(w.diagnose(other, "^fail key: .*: uses a different encryption key from this agent => "))
+			w.replaceKeys(w.diagnose(other, "^fail key: .*: the encryption key there differs from this agent's => "))
 			w.AwaitAgreement()
 		},
 		"other-label": func(w *world) {

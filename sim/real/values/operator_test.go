@@ -35,6 +35,7 @@ func TestFailoverIsUndoneAndRestoredElsewhere(t *testing.T) {
 	if !regexp.MustCompile(`^\d{4}-\S+Z +db\.host +"bd2" +was "db1" +uid \d+ on n1\n`).MatchString(history) {
 		t.Errorf("the history is %q", history)
 	}
+	b.AwaitLog(t, " on n1; it was not set before")
 	b.AwaitLog(t, `Value db.host is now "bd2", set by uid `)
 	testutil.Want(t, "the output", b.MustRun(t, "values", "-undo", "db.host", "-undo", "db.port"),
 		"db.host is now \"db1\"\ndb.port is now \"5432\"\nMembers that have the change: 2\n")
@@ -47,6 +48,8 @@ func TestFailoverIsUndoneAndRestoredElsewhere(t *testing.T) {
 		t.Fatalf("got %+v, %v", r, err)
 	}
 	testutil.Want(t, "the values of the new cluster", d.MustRun(t, "values"), "db.host  db1   n1\ndb.port  5432  n1\n")
+	c.MustRun(t, "values", "-delete", "db.port")
+	d.AwaitLog(t, "Value db.port was deleted by uid ")
 }
 
 func TestOtherUsersReadButDoNotChangeValues(t *testing.T) {
