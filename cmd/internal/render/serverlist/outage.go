@@ -72,15 +72,20 @@ func (l *List) await(now time.Time, listed []Server) (awaited []Server) {
 	for _, s := range listed {
 		isTaken[s.Addr] = true
 	}
+	var sick []Server
 	for _, s := range l.awaited {
 		e := l.Known[s.Name]
-		mayReturn := e != nil && e.isSick() && !e.Left
-		if mayReturn && !isTaken[e.Addr] {
+		if e == nil || !e.isSick() || e.Left {
+			continue
+		}
+		// One that is listed only as busy must be awaited again if its next check shows no queue.
+		sick = append(sick, e.Server)
+		if !isTaken[e.Addr] {
 			awaited = append(awaited, e.Server)
 			isTaken[e.Addr] = true
 			e.listedAt = now
 		}
 	}
-	l.awaited = awaited
+	l.awaited = sick
 	return awaited
 }

@@ -96,6 +96,11 @@ func TestBusyServersStayAndBrokenOnesLeave(t *testing.T) {
 			{"a,down b c d e", waits{3 * s, 3 * s, 3 * s}, s, "a b c d e"},
 			{"a,down b,down c d e", waits{3 * s, 3 * s, 3 * s}, 10 * s, "a b c d e"},
 		},
+		"servers seem busy for a moment during a recovery": {
+			{"a,down b,down c,down", waits{s / 2, s / 2, s / 2}, s / 5, "a b c"},
+			{"a b,down c,down", waits{0, s / 2, s / 2}, 9 * s, "a b c"},
+			{"a b,down c,down", waits{0, s / 2, s / 2}, 2 * s, "a"},
+		},
 		"a spare has no queue":    {{"a,spare b,down c,down", waits{0, 3 * s, 3 * s}, 20 * s, "a b c"}},
 		"hang beside a spare":     {{"a,spare c,down", waits{0, 0, hung}, s / 2, "a"}},
 		"one is slow":             {{"a b c,down", waits{0, 0, 3 * s}, s / 2, "a b"}},
