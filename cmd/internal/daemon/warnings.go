@@ -51,9 +51,7 @@ func (a *agentProcess) setupWarnings(agentUID int) (warnings []warning) {
 			warnings = append(warnings, warning{component: component, text: text})
 		}
 	}
-	if text := a.ignoredKey(); text != "" {
-		warnings = append(warnings, warning{component: "agent", text: text, advisesRestart: true})
-	}
+	warnings = a.ignoredKey()
 	add("agent.ipc", a.openRPC())
 	add("agent.ipc", excludedUsers(a.config.RPCAddr, a.resolved.SocketUIDs, agentUID))
 	add("agent.ipc", certificateWarning(a.config.RPCTLSCert, a.listen.TLS, time.Now()))
@@ -127,16 +125,17 @@ func hasEntry(dir, name string) bool {
 }
 
 // ignoredKey warns if the keyring file does not have the configured key.
-func (a *agentProcess) ignoredKey() string {
+func (a *agentProcess) ignoredKey() []warning {
 	keys, _, err := a.config.LoadKeys(a.resolved.Key)
 	isConfigured := func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == a.config.EncryptKey }
 	if err != nil || a.config.KeyringFile == "" || a.config.EncryptKey == "" || slices.ContainsFunc(keys, isConfigured) {
-		return ""
+		return nil
 	}
 	const remedy = "write the cluster's newest key to the key file; " +
 		"if (and only if) that key is not in the keyring file, " +
 		"rename the keyring file and restart the agent"
-	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; %s", a.config.KeyringFile, remedy)
+	text := fmt.Sprintf("ignoring the configured encryption key: it is not in %s; %s", a.config.KeyringFile, remedy)
+	return []warning{{component: "agent", text: text, advisesRestart: true}}
 }
 
 // excludedUsers warns if allowed, the value of rpc_socket_uids, locks out root or the agent's user.

@@ -83,12 +83,15 @@ func TestEachStepOfARemedyIsListed(t *testing.T) {
 // restarts matches a step that advises a restart, and restartMark the names of its marks.
 var (
 	restarts    = regexp.MustCompile(`(^|[,:;] |and |, or |then )restart `)
-	restartMark = regexp.MustCompile(`^(restarts(Here|There|Anywhere)|doctorFirst)$`)
+	restartMark = regexp.MustCompile(`^restarts(Here|There|Anywhere)$`)
 )
 
 func TestEachRestartIsMarked(t *testing.T) {
 	for _, pattern := range slices.Concat(sources, warningSources) {
 		for _, d := range declarations(t, pattern) {
+			if setsField(d, "advisesRestart") {
+				continue // it returns a warning of the start, which has a field instead of a mark
+			}
 			ast.Inspect(d, func(n ast.Node) bool {
 				if literal, ok := n.(*ast.BasicLit); ok && restarts.MatchString(constantText(literal)) {
 					t.Errorf("%s: add a mark from agent/doctor/restart.go to %s", pattern, literal.Value)
@@ -98,6 +101,15 @@ func TestEachRestartIsMarked(t *testing.T) {
 			})
 		}
 	}
+}
+
+func setsField(d ast.Decl, name string) bool {
+	for n := range ast.Preorder(d) {
+		if field, ok := n.(*ast.KeyValueExpr); ok && lastName(field.Key) == name {
+			return true
+		}
+	}
+	return false
 }
 
 // readFiles returns the content of the files that match pattern.

@@ -198,9 +198,10 @@ func TestSweepEndsAfterWriteError(t *testing.T) {
 }
 
 func TestSummaryIgnoresUnmeasuredValues(t *testing.T) {
-	s := summary{scenario: sum{}, figures: make(map[string]*report.Sample)}
+	s := summary{scenario: sum{}, figures: make(map[string]*report.Sample), seedsWith: make(map[string]int)}
 	for _, v := range []float64{math.NaN(), 2, 4} {
-		s.add(&Result{Found: &report.Report{Figures: []report.Figure{{Name: "n", Value: v}}}})
+		found := &report.Report{Figures: []report.Figure{{Name: "n", Value: v}}}
+		s.add(&storedResult{Found: found})
 	}
 	if f := s.figure(s.first.Figures[0]); f.Value != 3 {
 		t.Errorf("the mean is %v, want 3", f.Value)
