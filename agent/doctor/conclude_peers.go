@@ -552,10 +552,10 @@ func (c *conclusion) mismatch(p *peer) finding {
 		f.text, f.remote = "this agent's primary key is not installed there: one side missed a key change", true
 		f.remedy = afterLockOut + "; " + compareKeys + "; " + replaceKey
 	case outcome == diag.OtherKey:
-		f.code, f.text = "other-key", "the encryption key there differs from this agent's"
+		f.code, f.text = "other-key", "another encryption key is in use there, not this agent's"
 		f.remedy = afterLockOut + "; " + compareKeys + "; " + replaceKey
 		if c.local.SendsLabel {
-			f.text, f.remedy = f.text+", or has no cluster label", compareLabels+"; "+f.remedy
+			f.text, f.remedy = f.text+", or that agent has no cluster label", compareLabels+"; "+f.remedy
 		}
 	case outcome == diag.Encrypted:
 		f.text = "requires an encryption key, but this agent does not have one"

@@ -34,7 +34,7 @@ func (w *world) healthy(agents []agent, want ...string) {
 func TestHealthyClustersGetNoWarning(t *testing.T) {
 	mixed := func(w *world, ours, theirs []string) {
 		debian := w.Start(2, process.Theirs, theirs...)
-		w.healthy(w.start(1, ours...), "ok peer: 2 of 2", "ok paths: 1 pair", "skip inbound", "skip timing")
+		w.healthy(w.start(1, ours...), "ok peer: 2 of 2", "ok paths: other members can reach each other over UDP (1 pair tested)", "skip inbound", "skip timing")
 		w.healthy(debian[:1], "skip agent: this agent does not support serf doctor")
 	}
 	play(t, map[string]func(w *world){

@@ -179,7 +179,7 @@ func TestKeysAndLabels(t *testing.T) {
 			w.startWithKeyrings(1)
 			other := w.Add(process.Ours, w.keyFlag(key2), "-keyring-file="+filepath.Join(w.TempDir(), "keyring"))
 			w.Join(other)
-			w.replaceKeys(w.diagnose(other, "^fail key: .*: the encryption key there differs from this agent's => "))
+			w.replaceKeys(w.diagnose(other, "^fail key: .*: another encryption key is in use there, not this agent's => "))
 			w.AwaitAgreement()
 		},
 		"other-label": func(w *world) {

@@ -32,4 +32,5 @@ def main(inventory: Inventory, orders: Orders) -> list[str]:
     down = [f"Run the playbook again when {name} is back; it stays locked out until then"
             for name in orders.silent]
     return [f"Locked out and removed: {', '.join(result['removed']) or 'no member'}", *down,
-            "Any host with the old key could have changed values; review them with serf values -history"]
+            "Any host with the old key could have changed values; "
+            "review them with serf values -history"]
