@@ -35,7 +35,7 @@ func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
 			{servicetag.Tags{"lists_http": "other.conf"}, `warn: releases of http will fail, .*\(lists_http=other.conf\): serf render is not running for other.conf.*` +
 				`=> if the load balancer reads /etc/web.conf instead: serf tags -set lists_http=web.conf; see .*\n`},
 			{servicetag.Tags{"lists_http": "web.conf", "lists_api": "web.conf"}, `warn: releases of api will fail, .*does not have a list.*\n` + confirms},
-			{servicetag.Tags{"lists_http": "web.conf", "lists_dead": "x"}, `warn: releases of dead will fail once a server is up, .*\n` + confirms},
+			{servicetag.Tags{"lists_http": "web.conf", "lists_dead": "x"}, `warn: releases of dead will fail, once a server is up, .*\n` + confirms},
 			{nil, missing},
 			{servicetag.Tags{"lists_http": ""}, missing},
 			{servicetag.Tags{"list_http": "web.conf"}, missing},
