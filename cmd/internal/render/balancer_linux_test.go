@@ -360,7 +360,12 @@ func TestCaddyAcceptsTheFileAfterATypoWithADrain(t *testing.T) {
 	s.awaitStatus("the reload failed with directive=")
 	s.b.isDrained.Store(true)
 	const loaded = "http://127.0.0.1:1 {\n respond \"c \"\n \n}\n"
-	s.awaitFile("loaded", loaded)
+	// A stop before the reload has ended would rightly restore the text of an earlier one.
+	testutil.Eventually(t, "the list of c alone is reloaded", func() bool {
+		_, afterWrite, _ := strings.Cut(s.log.String(), "(http: 1)")
+		return strings.Contains(afterWrite, "render: reloaded")
+	})
+	wantFile(t, s.path("loaded"), loaded)
 	stop()
 
 	s.b.isDrained.Store(false)
