@@ -72,7 +72,7 @@ func (c *Command) haltAfterFailure(server string) {
 	if c.summary.Problem == "" {
 		c.failedFirst = server
 	}
-	c.halt("the install failed on " + server)
+	c.halt("the install has failed on " + server)
 }
 
 // Passing reports that the release has passed the check of a server once, before Finished.

@@ -129,7 +129,7 @@ func TestUndoTreatsEachServerOfABatchByItsResult(t *testing.T) {
 		{"f", Failed, "not undone: in maintenance", FullCause{}},
 	})
 	want(t, "the summary", s.done, &Summary{
-		ExitStatus: ExitNotCommitted, Problem: "the install failed on c", Servers: 6, Installed: []string{"b", "f"}, IsLeased: true,
+		ExitStatus: ExitNotCommitted, Problem: "the install has failed on c", Servers: 6, Installed: []string{"b", "f"}, IsLeased: true,
 	})
 }
 

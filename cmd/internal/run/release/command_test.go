@@ -336,7 +336,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 	playCases(t, map[string]commandCase{
 		"broken": {
 			play:    func(y *story) { y.lifetimes["v2"] = 0 },
-			summary: failed("the install failed on web1", ""), results: []Result{reverted, skipped, skipped}, versions: allOld,
+			summary: failed("the install has failed on web1", ""), results: []Result{reverted, skipped, skipped}, versions: allOld,
 		},
 		"broken, and a rare check hides a dead server": {
 			play: func(y *story) {
@@ -344,12 +344,12 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.run(time.Minute)
 				y.lifetimes["v2"], y.web3.worksUntil = 0, epoch
 			},
-			summary: failed("the install failed on web3", "3"),
+			summary: failed("the install has failed on web3", "3"),
 			results: []Result{skipped, skipped, is(Unhealthy, "status 503; not reverted: it was already down")},
 		},
 		"third fails": {
 			play:    breaksOnWeb3,
-			summary: failed("the install failed on web3", ""), results: []Result{undone, undone, reverted}, versions: allOld,
+			summary: failed("the install has failed on web3", ""), results: []Result{undone, undone, reverted}, versions: allOld,
 		},
 		"repaired server is not undone": {
 			play: func(y *story) {
@@ -357,7 +357,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.run(noticeTime)
 				breaksOnWeb3(y)
 			},
-			summary: failed("the install failed on web3", "2"), results: []Result{undone, ok, reverted},
+			summary: failed("the install has failed on web3", "2"), results: []Result{undone, ok, reverted},
 		},
 		"revert fails": {
 			play: func(y *story) {

@@ -38,7 +38,7 @@ func TestUndoOmitsAServerThatTheReleaseHasRepaired(t *testing.T) {
 		s.Pass(2 * time.Second)
 		c := s.Release("v2")
 		testutil.WantEqual(s.T, "the summary", c.Perform(s.T.Context()), releasecmd.Summary{
-			ExitStatus: 2, Problem: "the install failed on n2", Servers: 3, Installed: []string{"n1"}, IsLeased: true,
+			ExitStatus: 2, Problem: "the install has failed on n2", Servers: 3, Installed: []string{"n1"}, IsLeased: true,
 		})
 		c.WantResults("n0 failed: undone: reverted to v1", "n1 ok", "n2 unhealthy: check http: status 503; reverted to v1")
 		wantCauses(c, wire.Cause{Reverted: true}, wire.Cause{}, wire.Cause{Reverted: true})
