@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -37,6 +38,9 @@ type liveFile struct {
 	// isUntried reports that the template was edited while this command was not running, or without
 	// a reload, and that the program has not loaded a text since.
 	isUntried bool
+	// rewritten has the values that writes have changed since the last offer, with their new texts.
+	// The program may have read any of these writes in place of the offered text.
+	rewritten map[string]string
 	rights    *file.Rights // and mode are for a file that has to be created
 	mode      fs.FileMode
 }
@@ -168,6 +172,7 @@ func (f *liveFile) set(next *content, rights *file.Rights, mode fs.FileMode) (er
 		err = f.write(next)
 	}
 	if err == nil || f.read().equal(next) {
+		f.noteRewrite(next)
 		f.latest = next
 	}
 	if next.equal(f.good) {
@@ -175,6 +180,28 @@ func (f *liveFile) set(next *content, rights *file.Rights, mode fs.FileMode) (er
 		f.good = next
 	}
 	return err
+}
+
+// noteRewrite is called before next becomes the latest text. The caller holds mu.
+func (f *liveFile) noteRewrite(next *content) {
+	if f.held != nil || f.latest == nil {
+		return // the file keeps the offered text, or none was offered
+	}
+	if f.rewritten == nil {
+		f.rewritten = map[string]string{}
+	}
+	for name, text := range f.latest.asked {
+		if next.asked[name] != text {
+			f.rewritten[name] = next.asked[name]
+		}
+	}
+}
+
+// rewrittenValues returns a copy of rewritten.
+func (f *liveFile) rewrittenValues() map[string]string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return maps.Clone(f.rewritten)
 }
 
 // write leaves a file alone that already has c.
@@ -211,6 +238,7 @@ func (f *liveFile) hold(c *content) error {
 func (f *liveFile) offer() (*content, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.rewritten = nil
 	if f.held == nil {
 		return f.latest, nil
 	}

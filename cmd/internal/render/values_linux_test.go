@@ -57,6 +57,29 @@ func TestBadValueDuringAReloadKeepsTheValueOfThatReload(t *testing.T) {
 	}
 }
 
+// The reload begins with the value in the file, but the program reads the file after the value was
+// left out for a trial. The full disk only delays that write until the reload has begun.
+func TestReloadOfALaterTextDoesNotConfirmAValue(t *testing.T) {
+	s, values, _ := newPickySite(t, "while test -e wait; do cp out seen; sleep 0.02; done; "+picky)
+	testutil.WriteFile(t, s.path("wait"), "")
+	values.set(t, "x=typo")
+	s.awaitFile("seen", "a b c typo")
+	free := s.fillDisk()
+	testutil.Require(t, os.Remove(s.path("wait")))
+	s.awaitStatus("cannot write")
+
+	testutil.Require(t, os.Remove(s.path("seen")))
+	testutil.WriteFile(t, s.path("wait"), "")
+	s.awaitFile("seen", "a b c typo")
+	free()
+	s.awaitFile("seen", "a b c on")
+	testutil.Require(t, os.Remove(s.path("wait")))
+
+	s.awaitStatus(isRejectedValue)
+	s.a.isDrained.Store(true)
+	s.awaitFile("loaded", "b c on")
+}
+
 // The program could not start with that value.
 func TestRejectedValueStaysOutOfTheFileAfterABoot(t *testing.T) {
 	s, values, stop := newPickySite(t, picky)

@@ -61,6 +61,22 @@ func (s valueSet) suspects(asked map[string]string) (suspects []*pendingChange) 
 	return suspects
 }
 
+// changesApartFrom returns the changes that have none of the names in texts, and that no change
+// with such a name replaces.
+func (s valueSet) changesApartFrom(texts map[string]string) (changes []*pendingChange) {
+	excluded := map[string]string{}
+	maps.Copy(excluded, texts)
+	for _, c := range slices.Backward(s.changes) {
+		if c.overlaps(excluded) {
+			maps.Copy(excluded, c.Texts)
+		} else {
+			changes = append(changes, c)
+		}
+	}
+	slices.Reverse(changes)
+	return changes
+}
+
 // without returns s without the skipped changes.
 func (s valueSet) without(skipped skippedChanges) valueSet {
 	return valueSet{s.worked, slices.DeleteFunc(slices.Clone(s.changes), skipped.has)}
