@@ -41,13 +41,14 @@ var (
 		"generate another key, and run serf keys -expect only on the trusted hosts")
 	errOnlyMember = errors.New("no key was changed, because no other member expects the key; " +
 		"run serf keys -expect on the other trusted hosts, or add -force if there are none; " +
-		"if this host has missed a lock-out, reset it instead")
+		"if this host has missed a lock-out, reset its agent instead")
 	errUnknownName = errors.New("no key was changed, because -without names an unknown member; " +
 		"compare it with serf members, or omit it if that member was already removed")
-	errOthersOmitted = errors.New("no key was changed, because these members would be locked out too; " +
+	errOthersOmitted = errors.New("no key was changed, because that would lock out these members, " +
+		"which -without does not name; " +
 		"run serf keys -expect on their hosts, or add -without=NAME for each; then run this command again")
 	errIncomplete = errors.New("the key was switched, but the lock-out is not complete; " +
-		"reset each of these hosts that is trusted and does not rejoin; " +
+		"if one of these hosts is trusted and does not rejoin, reset its agent; " +
 		"if another host has or can list the new key, start again with another key")
 )
 

@@ -16,7 +16,7 @@ func TestOnlyTagsWithAPortAreReportedAsServices(t *testing.T) {
 			{"port_a=80 down_a=80", ""},
 			{"port_b=eighty down_b=80", "warn service: n2: b went down .*"},
 			{"down_c=80 drain_c=disk deploying_c=deploy", "warn service: no alive member offers c: .*\n" +
-				"ok service: n2: c is drained by a run of deploy, .*\nok service: n2: c is drained: disk, .*"},
+				"ok service: n2: c is drained by a run of deploy, .*\nok service: n2: c is drained \\(reason: disk\\); .*"},
 		} {
 			announce(t, c[0], agents[1])
 			wantFindings(t, agents[0], Options{Member: "n2"}, "service", c[1])

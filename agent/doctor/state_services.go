@@ -122,7 +122,9 @@ func (r *run) checkNamedServices(m *agent.Member) {
 	for _, s := range services {
 		if s.State == servicetag.Drained {
 			since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).DrainKey())
-			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained: %s%s", member, quote(s.Name), quote(s.Reason), r.ago(", set ", since)), m)
+			text := fmt.Sprintf("%s: %s is drained (reason: %s)%s",
+				member, quote(s.Name), quote(s.Reason), r.ago("; the drain began ", since))
+			r.reportFor(OK, "", text, m)
 		}
 	}
 }

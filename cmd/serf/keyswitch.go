@@ -47,7 +47,8 @@ func (k *keyRun) switchWithout(names []string) error {
 	k.warn()
 	k.announce(fmt.Sprintf("The new key is now the only key on %s; put it in their key files and in your images",
 		display.Count(r.NumResp, "member")))
-	k.announce("If a trusted host was down, reset it when it is back; see the manual: keys.md#if-a-host-missed-the-lock-out")
+	k.announce("If a trusted host was down, it still has the old key, and its agent needs a reset; " +
+		"see the manual: keys.md#if-a-host-missed-the-lock-out")
 	k.announce("Any host with the old key could have changed values; review them with serf values -history")
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -207,7 +208,11 @@ func (w *waits) notes(now time.Time, awaited map[string]string) (lines []string)
 		}
 	}
 	for _, text := range slices.Sorted(maps.Keys(servers)) {
-		lines = append(lines, release.ListNames(slices.Sorted(slices.Values(servers[text])))+": "+text)
+		names := slices.Sorted(slices.Values(servers[text]))
+		if len(names) > 1 {
+			text = strings.Replace(text, "waiting for its ", "waiting for their ", 1)
+		}
+		lines = append(lines, release.ListNames(names)+": "+text)
 	}
 	return lines
 }

@@ -30,14 +30,14 @@ func TestEachWaitIsNotedByItsOwnAgeAndReason(t *testing.T) {
 		w.noteStart("d")
 		w.noteStart("e")
 		after(5*time.Second, questions,
-			"x: after 10 s, still waiting for its reply", "a, c: after 10 s, still waiting for its script",
+			"x: after 10 s, still waiting for its reply", "a, c: after 10 s, still waiting for their script",
 			"e: after 10 s, still waiting for its turn: a is taking its turn")
 		w.endTurns()
 		after(5*time.Second, questions,
 			"b: after 10 s, still waiting for its check to pass: status 503", "d: after 10 s, still waiting for its reply")
 		after(55*time.Second, questions,
 			"y: after 60 s, still waiting for its disk", "x: after 70 s, still waiting for its reply",
-			"a, c: after 70 s, still waiting for its script")
+			"a, c: after 70 s, still waiting for their script")
 	})
 }
 
