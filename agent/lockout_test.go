@@ -4,14 +4,17 @@ import (
 	"bytes"
 	"errors"
 	"maps"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"serf/eventbus"
 	"serf/sim/testutil"
+	"serf/transport/memnet"
 )
 
 func rawKey(b byte) []byte { return bytes.Repeat([]byte{b}, 16) }
@@ -151,6 +154,29 @@ func TestLockOutTimeDoesNotGrowWithExcludedMembers(t *testing.T) {
 			w.wantKnown(agents[:2]...)
 		})
 	}
+}
+
+// An agent that is still pinging the excluded member when the command prunes it for the last time
+// must not wait for that prune's own deadline.
+func TestAllMembersDropTheHostSoonAfterTheSwitch(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		var start atomic.Pointer[time.Time]
+		// Only the first prune reaches n2 late.
+		w.net = memnet.New(memnet.Config{Latency: func(_, to netip.AddrPort) time.Duration {
+			began := start.Load()
+			if to == addr(2) && began != nil && time.Since(*began) < confirmDelay {
+				return 100 * time.Millisecond
+			}
+			return time.Millisecond
+		}})
+		// Without keyring files, the command would wait longer for the confirmations.
+		dir := t.TempDir()
+		trusted, _ := w.expectingCluster(4, func(c *Config) { c.KeyringFile = filepath.Join(dir, c.Cluster.Swim.Name) })
+		start.Store(new(time.Now()))
+		w.lockOut(trusted[0], "n4")
+		w.pass(time.Second)
+		w.wantKnown(trusted...)
+	})
 }
 
 func TestSwitchRefusesToStrandATrustedHost(t *testing.T) {

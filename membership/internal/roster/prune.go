@@ -124,7 +124,8 @@ func (p *prunes) remember(name string, d donePrune) {
 }
 
 // prune removes the member of r: immediately if it has left, otherwise after the time that it needs
-// to depart or to refute the leave. The local member is never removed.
+// to depart or to refute the leave. After a second prune, it is removed as soon as it departs. The
+// local member is never removed.
 //
 // An operator may prune a running member by mistake. If it were removed immediately, it would be
 // missing from all lists although it refutes the leave.
@@ -134,6 +135,10 @@ func (t *Table) prune(now int64, r *record) {
 		// The local member stays in its own table for as long as it runs.
 	case r.member.Status == eventbus.StatusLeft:
 		t.removePruned(now, r)
+	case r.member.Status == eventbus.StatusLeaving && t.prunes.isPending(r.id):
+		// A lock-out prunes again when the member has left on the agent of the command. Here it may
+		// leave a moment later, and would then stay listed until a new deadline.
+		t.prunes.deadlines[r.id] = deferred
 	default:
 		at := now + int64(t.cfg.LeaveTimeMax)
 		t.prunes.deadlines[r.id] = at

@@ -76,6 +76,29 @@ func TestPruneEndsWhenMemberHasLeft(t *testing.T) {
 	}
 }
 
+// A lock-out prunes again once the member has left on one agent. Others may still be checking it.
+func TestSecondPruneMayPrecedeTheDeparture(t *testing.T) {
+	m := leavingToBePruned(t)
+	m.table.OnLeaveIntent(1, 50, "a", true)
+	if m.table.find("a") == nil {
+		t.Fatal("removed although it may still refute the prune")
+	}
+	m.table.OnDeparture(2, "a", false, nil)
+	if m.table.find("a") != nil {
+		t.Error("not removed when it had left")
+	}
+}
+
+func TestRefutationCancelsASecondPrune(t *testing.T) {
+	m := leavingToBePruned(t)
+	m.table.OnLeaveIntent(1, 50, "a", true)
+	m.table.OnJoinIntent(2, 51, "a")
+	m.table.OnDeparture(2+refutedPruneTime, "a", false, nil)
+	if got := m.statuses()["a"].Word; got != "failed" {
+		t.Errorf("a is %q after a later crash, want failed", got)
+	}
+}
+
 func TestLocalMemberIsNeverRemoved(t *testing.T) {
 	m := newFixture("self")
 	m.join("self")

@@ -87,7 +87,8 @@ func (s *site) lockOutWithPlaybook(address string) (newKey string) {
 	switched := s.timeOn("lb1", "journalctl -u serf -o short-unix | grep 'switched to a new encryption key'")
 	delay := s.timeOn("lb1", "cat /root/dropped").Sub(switched)
 	s.t.Logf("web3 was off the list %v after the switch", delay.Round(time.Millisecond))
-	if delay < 0 || delay > 10*time.Second {
+	// The journal has the time at which it read the line, which can be after a quick removal.
+	if delay < -time.Second || delay > 10*time.Second {
 		s.t.Error("want it off the list within 10 s")
 	}
 
