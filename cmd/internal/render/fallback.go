@@ -21,14 +21,19 @@ import (
 // because the load balancer may still be starting.
 
 // attempt makes the program load the latest text, and returns that text if it got so far. The error
-// is nil only if the text was loaded.
-func (r *reloader) attempt(ctx context.Context) (*content, error) {
+// is nil only if the text was loaded. previous is the text that the last attempt has returned.
+func (r *reloader) attempt(ctx context.Context, previous *content) (*content, error) {
 	if err := r.awaitProgram(ctx); err != nil {
 		return nil, err
 	}
 	offered, err := r.file.offer()
 	if err != nil {
 		return nil, err
+	}
+	if offered != nil && !offered.equal(previous) {
+		// A retry can begin between a write and its request. A late load of the previous text must
+		// not count for this one, which the program may reject.
+		r.forgetLateLoads()
 	}
 	return offered, r.tryText(ctx, offered)
 }

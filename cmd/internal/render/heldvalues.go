@@ -212,9 +212,9 @@ func (h *valueHistory) judge(now time.Time, t timing, r reloadResult) (isNew boo
 	isNew = h.judgeTrials(now, t, r)
 	tried := r.offered.values
 	if r.err == nil {
-		// A value may have been left out or replaced before the program read the file. If that was
+		// A value may have been left out for a trial before the program read the file. If that was
 		// a typo, it would count as having worked, and all later reloads would fail.
-		return h.confirm(tried.changesApartFrom(r.rewritten)) || isNew
+		return h.confirm(tried.changesApartFrom(r.leftOut)) || isNew
 	}
 	for _, c := range tried.suspects(r.offered.asked) {
 		if !slices.Contains(h.Pending, c) {

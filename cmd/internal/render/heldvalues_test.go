@@ -232,13 +232,13 @@ func TestValueIsFoundOutEvenIfThePreviousFileFails(t *testing.T) {
 	testutil.Want(t, "text", h.loaded, "1 2")
 }
 
-// No text has had the first host, so a reload proves nothing about it.
+// The program has loaded only one of the two hosts, and it is not known which.
 func TestReloadConfirmsOnlyTheChangesThatStayedInTheFile(t *testing.T) {
 	h := newValuesHost(t, `{{value "host"}}:{{value "port"}} {{value "size"}}`)
 	h.play([]string{"host=a,port=1,size=1", "host=typo...", "host=b,port=2...", "size=2..."})
 	p, err := h.layout.fill(t.Context(), lists{valuesKey: {values: h.offered()}})
 	testutil.Require(t, err)
-	h.judge(h.now, defaultTiming, reloadResult{offered: contentOf(p), rewritten: map[string]string{"port": "3"}})
+	h.judge(h.now, defaultTiming, reloadResult{offered: contentOf(p), leftOut: h.Pending[1:2]})
 	testutil.Want(t, "values that have worked", describeTexts(h.Worked), `host="a", port="1", size="2"`)
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -38,11 +37,13 @@ type liveFile struct {
 	// isUntried reports that the template was edited while this command was not running, or without
 	// a reload, and that the program has not loaded a text since.
 	isUntried bool
-	// rewritten has the values that writes have changed since the last offer, with their new texts.
+	// offered is the result of the last offer.
+	offered *content
+	// leftOut has the changes of values in offered that writes have taken out of the file since.
 	// The program may have read any of these writes in place of the offered text.
-	rewritten map[string]string
-	rights    *file.Rights // and mode are for a file that has to be created
-	mode      fs.FileMode
+	leftOut []*pendingChange
+	rights  *file.Rights // and mode are for a file that has to be created
+	mode    fs.FileMode
 }
 
 // content is a text of the file, or its absence.
@@ -172,7 +173,7 @@ func (f *liveFile) set(next *content, rights *file.Rights, mode fs.FileMode) (er
 		err = f.write(next)
 	}
 	if err == nil || f.read().equal(next) {
-		f.noteRewrite(next)
+		f.noteLeftOut(next)
 		f.latest = next
 	}
 	if next.equal(f.good) {
@@ -182,26 +183,23 @@ func (f *liveFile) set(next *content, rights *file.Rights, mode fs.FileMode) (er
 	return err
 }
 
-// noteRewrite is called before next becomes the latest text. The caller holds mu.
-func (f *liveFile) noteRewrite(next *content) {
-	if f.held != nil || f.latest == nil {
+// noteLeftOut is called before next becomes the latest text. The caller holds mu.
+func (f *liveFile) noteLeftOut(next *content) {
+	if f.held != nil || f.offered == nil {
 		return // the file keeps the offered text, or none was offered
 	}
-	if f.rewritten == nil {
-		f.rewritten = map[string]string{}
-	}
-	for name, text := range f.latest.asked {
-		if next.asked[name] != text {
-			f.rewritten[name] = next.asked[name]
+	for _, c := range f.offered.values.changes {
+		if !slices.Contains(next.values.changes, c) && !slices.Contains(f.leftOut, c) {
+			f.leftOut = append(f.leftOut, c)
 		}
 	}
 }
 
-// rewrittenValues returns a copy of rewritten.
-func (f *liveFile) rewrittenValues() map[string]string {
+// leftOutChanges returns leftOut, which the caller must not modify.
+func (f *liveFile) leftOutChanges() []*pendingChange {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return maps.Clone(f.rewritten)
+	return f.leftOut
 }
 
 // write leaves a file alone that already has c.
@@ -238,7 +236,8 @@ func (f *liveFile) hold(c *content) error {
 func (f *liveFile) offer() (*content, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.rewritten = nil
+	f.offered = f.latest
+	f.leftOut = nil
 	if f.held == nil {
 		return f.latest, nil
 	}

@@ -71,8 +71,8 @@ type reloadResult struct {
 	request uint64
 	err     error
 	offered *content // the text of the attempt; nil if it had none, or is in progress
-	// rewritten has the values that have changed in the file during the attempt.
-	rewritten map[string]string
+	// leftOut has the changes in offered that were taken out of the file during the attempt.
+	leftOut []*pendingChange
 	// isTextAtFault reports that the program has loaded the previous file after it rejected a later
 	// one.
 	isTextAtFault bool
@@ -111,8 +111,8 @@ func (r *reloader) serve(ctx context.Context) {
 		}
 		result.request = latest
 		result.wasStopped = r.pidFile != "" && !r.isRunning()
-		result.offered, result.err = r.attempt(ctx)
-		result.rewritten = r.file.rewrittenValues()
+		result.offered, result.err = r.attempt(ctx, result.offered)
+		result.leftOut = r.file.leftOutChanges()
 		result.isTextAtFault = r.file.knownCause() == causeText
 		if ctx.Err() != nil {
 			return

@@ -80,6 +80,41 @@ func TestReloadOfALaterTextDoesNotConfirmAValue(t *testing.T) {
 	s.awaitFile("loaded", "b c on")
 }
 
+// The value was loaded, so a chance failure of its next reload must not bring back the one before.
+func TestValueThatIsReplacedDuringItsReloadHasWorked(t *testing.T) {
+	const script = `text=$(cat out); echo "$text" >>runs
+		while test -e wait; do printf %s "$text" >seen; sleep 0.02; done
+		case $text in *typo) false;; "b c db2") ! mkdir failed-once;; esac`
+	s, values, _ := newPickySite(t, script)
+	testutil.WriteFile(t, s.path("wait"), "")
+	values.set(t, "x=db2")
+	s.awaitFile("seen", "a b c db2")
+	values.set(t, "x=typo")
+	s.awaitFile("out", "a b c typo")
+	s.a.isDrained.Store(true)
+	s.awaitFile("out", "b c typo")
+	testutil.Require(t, os.Remove(s.path("wait")))
+	testutil.Eventually(t, "the failed reload is retried", func() bool { return s.runsOf("b c db2") >= 2 })
+	testutil.Want(t, "reloads of the former value with the new list", s.runsOf("b c on"), 0)
+}
+
+// The loop has written the typo, but has not requested its reload yet.
+func TestLateLoadDoesNotCountForALaterText(t *testing.T) {
+	s := newSite(t)
+	s.options.PIDFile = s.path("pid")
+	s.startMaster()
+	s.setReload(picky)
+	r := newReloader(s.options, s.timing)
+	before, err := lookAt(s.options.PIDFile)
+	testutil.Require(t, err)
+	r.unconfirmed = &before
+	s.endLoad()
+
+	testutil.Require(t, r.file.set(&content{text: []byte("typo")}, nil, 0o644))
+	_, err = r.attempt(t.Context(), &content{text: []byte("on")})
+	wantError(t, err, "the command failed")
+}
+
 // The program could not start with that value.
 func TestRejectedValueStaysOutOfTheFileAfterABoot(t *testing.T) {
 	s, values, stop := newPickySite(t, picky)

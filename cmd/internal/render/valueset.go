@@ -61,20 +61,11 @@ func (s valueSet) suspects(asked map[string]string) (suspects []*pendingChange) 
 	return suspects
 }
 
-// changesApartFrom returns the changes that have none of the names in texts, and that no change
-// with such a name replaces.
-func (s valueSet) changesApartFrom(texts map[string]string) (changes []*pendingChange) {
-	excluded := map[string]string{}
-	maps.Copy(excluded, texts)
-	for _, c := range slices.Backward(s.changes) {
-		if c.overlaps(excluded) {
-			maps.Copy(excluded, c.Texts)
-		} else {
-			changes = append(changes, c)
-		}
-	}
-	slices.Reverse(changes)
-	return changes
+// changesApartFrom returns the changes of s that share no name with any of others.
+func (s valueSet) changesApartFrom(others []*pendingChange) []*pendingChange {
+	return slices.DeleteFunc(slices.Clone(s.changes), func(c *pendingChange) bool {
+		return slices.ContainsFunc(others, func(other *pendingChange) bool { return c.overlaps(other.Texts) })
+	})
 }
 
 // without returns s without the skipped changes.
