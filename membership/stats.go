@@ -93,7 +93,7 @@ type Counters struct {
 	LeaveNotAlive     uint64 // departures of members that had already departed
 	UpdateUnknown     uint64 // updates of unknown members
 	TagsMalformed     uint64 // tags that could not be decoded
-	PruneDeferred     uint64 // prunes deferred until a leaving member has departed
+	PruneDeferred     uint64 // prunes that were due before a leaving member had departed
 	PruneCancelled    uint64 // prunes cancelled because the member was alive
 	PrunesRepeated    uint64 // prunes gossiped again because a peer still had the member
 	MembersEvicted    uint64 // members removed early because the table was full

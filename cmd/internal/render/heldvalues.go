@@ -214,7 +214,10 @@ func (h *valueHistory) judge(now time.Time, t timing, r reloadResult) (isNew boo
 	if r.err == nil {
 		// A value may have been left out for a trial before the program read the file. If that was
 		// a typo, it would count as having worked, and all later reloads would fail.
-		return h.confirm(tried.changesApartFrom(r.leftOut)) || isNew
+		// A change that is no longer pending has left the text because it was confirmed or replaced.
+		isSettled := func(c *pendingChange) bool { return !slices.Contains(h.Pending, c) }
+		leftOut := slices.DeleteFunc(slices.Clone(r.leftOut), isSettled)
+		return h.confirm(tried.changesApartFrom(leftOut)) || isNew
 	}
 	for _, c := range tried.suspects(r.offered.asked) {
 		if !slices.Contains(h.Pending, c) {

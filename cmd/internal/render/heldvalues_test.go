@@ -242,6 +242,18 @@ func TestReloadConfirmsOnlyTheChangesThatStayedInTheFile(t *testing.T) {
 	testutil.Want(t, "values that have worked", describeTexts(h.Worked), `host="a", port="1", size="2"`)
 }
 
+// The text of a reload can still have a change that the reload before it has confirmed.
+func TestConfirmedChangeDoesNotCountAsLeftOut(t *testing.T) {
+	h := newValuesHost(t, `{{value "host"}}`)
+	h.play([]string{"host=db1", "host=db2...", "host=db3..."})
+	p, err := h.layout.fill(t.Context(), lists{valuesKey: {values: h.offered()}})
+	testutil.Require(t, err)
+	first := []*pendingChange{h.Pending[0]}
+	h.confirm(first)
+	h.judge(h.now, defaultTiming, reloadResult{offered: contentOf(p), leftOut: first})
+	testutil.Want(t, "the host that has worked", h.Worked["host"], "db3")
+}
+
 // The operator may fix another site and restart the program at any time.
 func TestFileKeepsANewValueWhileAllReloadsFail(t *testing.T) {
 	h := newValuesHost(t, `{{value "x"}}`)
