@@ -12,7 +12,7 @@ import (
 var matchedLines = map[string][]string{
 	`"Run 'sh'"`: {
 		`"Run '%s' %s %s"`, `"Run '%s' %x denied from %v: %s"`,
-		`"started %s from %v: %s"`, `"ended after %.1fs: %s"`,
+		`"started %s from %v: %s"`, `"finished after %.1fs: %s"`,
 	},
 	`'Received event|Not logging'`: {`"Received event: %s"`, `"Not logging every %s`},
 	`" = (down: |no result)"`:      {`"down: "`, `"no result yet"`},

@@ -47,7 +47,7 @@ func testCommand(s *site) {
 
 	web.write("/root/journal", web.Log())
 	search := strings.Replace(s.printed(logSection, "sudo journalctl"), "sudo journalctl -u serf", "cat journal", 1)
-	web.expect(search, 0, `Run 'sh' \w+ started by alice \(SHA256:.*\) from [\d.]+: "df /var"`, `Run 'sh' \w+ ended after .*: exit status 0`)
+	web.expect(search, 0, `Run 'sh' \w+ started by alice \(SHA256:.*\) from [\d.]+: "df /var"`, `Run 'sh' \w+ finished after .*: exit status 0`)
 
 	own.sh(strings.TrimSpace(s.printed(followSection, "serf run -node")) + " >followed 2>&1 &")
 	own.await("cat followed", `web1 > started\nweb1 \| procs`)

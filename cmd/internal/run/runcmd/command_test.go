@@ -295,7 +295,7 @@ func TestLargestPayloadAndOutputFit(t *testing.T) {
 		id := c.Results["n1"].Run
 		want := fmt.Sprintf("Run 'deploy' %s started by alice (%s) from 10.0.0.0: \"%s\" and 65280 more bytes\n",
 			id, w.Alice.Fingerprint(), strings.Repeat(`\n`, 256))
-		if log := w.Hosts[1].LogText(); !strings.Contains(log, want) || !strings.Contains(log, id+" ended after 1.0s: exit status 0\n") {
+		if log := w.Hosts[1].LogText(); !strings.Contains(log, want) || !strings.Contains(log, id+" finished after 1.0s: exit status 0\n") {
 			w.T.Errorf("log:\n%s", log)
 		}
 		if n := len(c.Results["n1"].Output); n != 64<<10 {

@@ -205,7 +205,7 @@ func (s *Server) perform(ctx context.Context, r *record, q *wire.Request) *wire.
 	if exit.Status >= 0 {
 		result.ExitStatus = &exit.Status
 	}
-	s.logRun(r, "ended after %.1fs: %s", elapsed.Seconds(), cmp.Or(exit.Failure, "exit status 0"))
+	s.logRun(r, "finished after %.1fs: %s", elapsed.Seconds(), cmp.Or(exit.Failure, "exit status 0"))
 	switch {
 	case !started:
 		result.State = wire.Skipped
