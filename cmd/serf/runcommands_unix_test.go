@@ -83,7 +83,7 @@ var storiesOfRuns = []story{
 		s.serve(2)
 		c, _ := s.holdRun("web2", rolling, "v1")
 		s.kill("web1")
-		s.awaitText(c, "was ok, but then: member has failed")
+		s.awaitText(c, "was ok, but then: member is failed")
 		s.cancel(c, 2)
 		s.addServer("web1")
 		s.awaitUp("web1", "web2")

@@ -35,7 +35,7 @@ func TestUnknownOutcomeHasOutputSoFar(t *testing.T) {
 			if string(c.Results["n1"].Output) != "step1\n" {
 				w.T.Errorf("%s: output %q", want, c.Results["n1"].Output)
 			}
-			if want == "no contact for 1m" && !slices.Contains(c.Followed, "n1 > no contact: member has failed") {
+			if want == "no contact for 1m" && !slices.Contains(c.Followed, "n1 > no contact: member is failed") {
 				w.T.Errorf("followed %q", c.Followed)
 			}
 		})

@@ -51,7 +51,7 @@ func TestEveryOutcome(t *testing.T) {
 		`no-handler   no-handler   no handler for sh`,
 		`busy         busy         running for \d+ s, signed by alice`,
 		`unsupported  unsupported  no reply: HashiCorp Serf or an embedded member`,
-		`unreachable  unreachable  member has failed`,
+		`unreachable  unreachable  member is failed`,
 		`1 failed, 1 unhealthy, 1 unknown, 1 denied, 1 no-handler, 1 busy, 1 unsupported, 1 unreachable, 1 ok in \d+\.\d s`,
 		`hint: add -status=alive, or remove \S+ with serf force-leave -rpc-addr=\S+ -prune \S+`,
 		`hint: check what is running on unsupported: neither HashiCorp Serf nor a program that embeds a member will reply`,
@@ -120,7 +120,7 @@ func TestBatches(t *testing.T) {
 	s.wantStarts("n2 n3")
 
 	agents[5].Kill()
-	s.run(1, args("-all -batch=2 sh"), `unreachable  n6  member has failed`, `1 unreachable, 5 skipped in .*`)
+	s.run(1, args("-all -batch=2 sh"), `unreachable  n6  member is failed`, `1 unreachable, 5 skipped in .*`)
 	s.wantStarts("")
 	s.run(0, args("-all -batch=2 -status=alive sh"), `5 ok in .*`)
 }

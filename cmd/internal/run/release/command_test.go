@@ -426,7 +426,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.web2.crash()
 			},
 			summary: failed("web2 is no longer serving the release", "2"),
-			results: []Result{undone, is(Unhealthy, "was ok, but then: member has failed; not undone: timeout"), cancelled},
+			results: []Result{undone, is(Unhealthy, "was ok, but then: member is failed; not undone: timeout"), cancelled},
 		},
 		"canary enters maintenance": {
 			play: func(y *story) {

@@ -152,7 +152,7 @@ func unwritable(o Outcome, detail string) Result {
 
 // Parts of details, most of which runs also produce. No program reads a cause from them.
 const (
-	DetailFailed     = "member has failed"
+	DetailFailed     = "member is failed"
 	DetailLeft       = "member has left"
 	DetailRelapse    = "was ok, but then: "
 	DetailHadPassed  = ", after passing earlier"

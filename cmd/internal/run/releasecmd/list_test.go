@@ -55,7 +55,7 @@ func TestOverviewCombinesWhatEachServerKnows(t *testing.T) {
 			testutil.WantEqual(s.T, "the history", o.History, []releasecmd.WantedVersion{{"v2", "", 2, time.UnixMilli(0)}, {"v1", "al", 1, time.UnixMilli(10)}})
 			testutil.WantEqual(s.T, "the rollback of an earlier record", o.Rollback, "")
 			testutil.WantEqual(s.T, "the servers that only others know", []wire.ReleaseStatus{o.Servers[0], o.Servers[5]}, []wire.ReleaseStatus{
-				{Member: "a", Service: "http", State: "unreachable", Error: "member has failed"}, {Member: "z", Service: "http", State: "left"},
+				{Member: "a", Service: "http", State: "unreachable", Error: "member is failed"}, {Member: "z", Service: "http", State: "left"},
 			})
 		}
 	})

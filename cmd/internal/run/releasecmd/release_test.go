@@ -34,7 +34,7 @@ func TestReleaseIsInstalledCommittedAndListed(t *testing.T) {
 		testutil.WantEqual(s.T, "the stamp in seconds after the start", (stamp-c.Began.UnixMilli())/1000, 0)
 		testutil.WantEqual(s.T, "the list", servers[1:], []wire.ReleaseStatus{
 			{Member: "n1", Service: "http", Version: "v1", State: "serving", Wanted: "v1", Signer: "alice", Stamp: stamp, Released: time.UnixMilli(stamp)},
-			{Member: "n2", Service: "http", State: "unreachable", Error: "member has failed"},
+			{Member: "n2", Service: "http", State: "unreachable", Error: "member is failed"},
 		})
 	})
 }

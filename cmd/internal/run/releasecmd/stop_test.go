@@ -100,7 +100,7 @@ func TestStopThatMissesAServerFails(t *testing.T) {
 		s.Pass(time.Minute)
 		c := s.Release("")
 		c.StopScripts = true
-		c.Want(2, "n0 ok: no script was running", "n1 unreachable: member has failed")
+		c.Want(2, "n0 ok: no script was running", "n1 unreachable: member is failed")
 	})
 }
 

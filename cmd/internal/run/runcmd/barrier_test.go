@@ -43,7 +43,7 @@ func TestMemberIsBackWhenItAndTheListSaySo(t *testing.T) {
 		{is(wire.OK), nil, 0, "n1 ok"},
 		{is(wire.OK), []string{"down_http", "port_http"}, 10 * second, "n1 ok"},
 		{is(wire.OK), []string{"down_http drain_http"}, 0, "n1 ok"},
-		{is(wire.OK), []string{"failed"}, time.Minute, notBack + "member has failed"},
+		{is(wire.OK), []string{"failed"}, time.Minute, notBack + "member is failed"},
 		{is(wire.OK), []string{"leaving"}, time.Minute, notBack + "member is leaving"},
 		{refused, nil, time.Minute, notBack + "connection refused"},
 		{says(*wire.Refusal(wire.Unreachable, "another member")), []string{"alive"}, time.Minute, notBack + "another member"},

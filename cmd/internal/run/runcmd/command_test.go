@@ -41,7 +41,7 @@ func TestEachMemberHasItsOwnOutcome(t *testing.T) {
 		c.SSHKeys = nil
 		c.Want("n0 ok", "n1 failed: exit status 3", "n2 no-handler: no handler for uptime",
 			"n3 no-handler: 2 handlers for query:uptime; serf run needs exactly one", "n4 busy: running for an event or query",
-			"n5 denied: needs a signature", "n6 unreachable: member has failed",
+			"n5 denied: needs a signature", "n6 unreachable: member is failed",
 			"n7 unsupported: no reply: HashiCorp Serf or an embedded member")
 		w.WantStarts("n0 uptime v1", "n1 uptime v1")
 		c.WantFinished("n0", time.Second)
@@ -92,7 +92,7 @@ func TestFailureStopsBatchesUnlessKeepGoing(t *testing.T) {
 
 func TestProblemBeforeFirstBatchStartsNothing(t *testing.T) {
 	for want, cause := range map[string]func(w *runtest.World){
-		"unreachable: member has failed":      func(w *runtest.World) { w.Crash(2) },
+		"unreachable: member is failed":       func(w *runtest.World) { w.Crash(2) },
 		"no-handler: no handler for deploy":   func(w *runtest.World) { delete(w.Hosts[2].Handlers, "deploy") },
 		"denied: " + wire.DetailNoSigners:     func(w *runtest.World) { w.Hosts[2].SetSignersFile("") },
 		"busy: running for an event or query": func(w *runtest.World) { w.Hosts[2].Handlers["deploy"] = runhost.Match{Handlers: 1, Busy: true} },
@@ -114,7 +114,7 @@ func TestSilentMemberDoesNotHoldUpIndependentOnes(t *testing.T) {
 	runtest.InWorld(t, 3, func(w *runtest.World) {
 		w.Isolate(2)
 		c := w.Command("deploy")
-		c.Want("n0 ok", "n1 ok", "n2 unreachable: member has failed")
+		c.Want("n0 ok", "n1 ok", "n2 unreachable: member is failed")
 		c.WantFinished("n1", runcmd.SurveyTimeout+time.Second)
 	})
 }

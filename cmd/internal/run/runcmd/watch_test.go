@@ -67,7 +67,7 @@ func TestListIsReadBeforeEachStart(t *testing.T) {
 	withStub(t, 2, plan{"wait": {is(wire.OK).after(20 * time.Millisecond)}}, func(c *stub) {
 		c.Batch, c.WaitHealthy = 1, time.Minute
 		calls := c.lists(10*time.Millisecond, "alive", "failed")
-		c.want(0, "n1 unhealthy: was ok, but then: member has failed", "n2 skipped")
+		c.want(0, "n1 unhealthy: was ok, but then: member is failed", "n2 skipped")
 		testutil.Want(t, "calls, while a member is ok and for the order", calls.Load(), 2)
 	})
 }
@@ -187,7 +187,7 @@ func TestBriefFailureAfterTheOutcomeIsReported(t *testing.T) {
 func TestRelapseStopsTheRun(t *testing.T) {
 	for want, fault := range map[string]func(w *runtest.World){
 		"check http: status 404": func(w *runtest.World) { w.Hosts[1].Service.Install("v0/0s") },
-		"member has failed":      func(w *runtest.World) { w.Crash(1) },
+		"member is failed":       func(w *runtest.World) { w.Crash(1) },
 		"member has left":        func(w *runtest.World) { _ = w.Agents[1].Leave(w.T.Context()) },
 	} {
 		for _, keepGoing := range []bool{false, true} {
