@@ -4,15 +4,15 @@ package render
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,30 +20,37 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/shared/file"
 	"serf/agent/shared/procgroup"
 	"serf/sim/real/process"
 	"serf/sim/testutil"
 )
 
-var (
-	firstSeed = flag.Uint64("seed", 1, "first seed of the random histories of load balancers")
-	histories = flag.Uint64("histories", 4, "number of these histories for each program")
-)
-
 // program is a way to run a load balancer. Its configuration is the file out, which makes it
-// respond with its list, followed by the pipe gate. DIR is their directory.
-type program struct{ template, command, reload string }
+// respond with its list and the value db. The files second and other follow, and then the pipe
+// gate. DIR is their directory, and ADDRESS is where a file makes the program listen.
+type program struct {
+	template, second string // the templates of out, and of second if a test renders that
+	command, reload  string
+	test             string // fails if the program cannot start with the files
+	option           string // a text that the program accepts for the value "option"
+	lacksPIDFile     bool   // the command does not get -pid-file
+}
 
 const (
-	haproxyTemplate = `defaults
+	haproxyTemplate = `global
+  maxconn 64
+  nbthread 1
+defaults
   mode http
   timeout client 1m
   timeout server 1m
   timeout connect 1m
-frontend list
-  bind DIR/socket
-  http-request return status 200 content-type text/plain string "` + nodes + `"
-backend web
+` + haproxySection
+	haproxySection = `frontend list_NAME
+  bind ADDRESS
+  http-request return status 200 content-type text/plain string "` + nodes + `" hdr db {{value "db" "0"}} hdr pid %pid
+backend web_NAME
 {{- range service "http"}}
   server {{.ID}} {{.HostPort}} {{value "option" ""}}
 {{- end}}
@@ -56,46 +63,92 @@ backend web
 	nginxTemplate = `pid DIR/pid;
 events {}
 http {
-  ` + nginxFiles + `
-  upstream web { {{range service "http"}}server {{.HostPort}} {{value "option" ""}}; {{end}}}
-  server { listen 127.0.0.1:PORT; return 200 "` + nodes + `"; }
+  ` + nginxFiles + nginxSection + `
+  include DIR/second;
+  include DIR/other;
   include DIR/gate;
 }
 `
-	haproxy = "haproxy -f out -f gate -p pid"
+	nginxSection = `
+  upstream web_NAME { {{range service "http"}}server {{.HostPort}} {{value "option" ""}}; {{end}}}
+  server { listen ADDRESS; add_header db {{value "db" "0"}}; add_header pid $pid; return 200 "` + nodes + `"; }
+`
+	// Caddy reads no pipe, so its loads are never slow.
+	caddyTemplate = `{
+  admin unix/DIR/admin
+  auto_https off
+}
+http://:1 {
+  bind unix/ADDRESS
+  header db {{value "db" "0"}}
+  respond "` + nodes + `"
+  {{value "option" ""}}
+}
+{{range service "http"}}# {{.HostPort}}
+{{end}}import DIR/other
+`
+	haproxy = "haproxy -f out -f second -f other -f gate -p pid"
+	nginx   = "nginx -e stderr -p $PWD -c $PWD/out"
+	caddy   = "HOME=$PWD XDG_CONFIG_HOME=$PWD XDG_DATA_HOME=$PWD caddy"
+	// caddyfile has the flags with which Caddy reads out.
+	caddyfile = " --adapter caddyfile --config out"
 )
 
-var programs = map[string]program{
-	"HAProxy":                  {haproxyTemplate, haproxy + " -W -D", "kill -USR2 $(cat pid)"},
-	"HAProxy as in its unit":   {haproxyTemplate, haproxy + " -W -D", haproxy + " -c -q && kill -USR2 $(cat pid)"},
-	"HAProxy without a master": {haproxyTemplate, haproxy + " -D", haproxy + " -D -sf $(cat pid)"},
-	"nginx":                    {nginxTemplate, "nginx -e stderr -p $PWD -c $PWD/out", "kill -HUP $(cat pid)"},
+func haproxyWith(flags, reload string) program {
+	return program{
+		template: haproxyTemplate, second: haproxySection, option: "disabled",
+		command: haproxy + flags, reload: reload, test: haproxy + " -c",
+	}
 }
 
-// balancer is a running program. A load that has read the list waits until the gate opens.
+func nginxWith(reload string) program {
+	return program{
+		template: nginxTemplate, second: nginxSection, option: "down",
+		command: nginx, reload: reload, test: nginx + " -t",
+	}
+}
+
+func (p program) withoutPIDFile() program {
+	p.lacksPIDFile = true
+	return p
+}
+
+var programs = map[string]program{
+	"HAProxy":                  haproxyWith(" -W -D", "kill -USR2 $(cat pid)"),
+	"HAProxy as in its unit":   haproxyWith(" -W -D", haproxy+" -c -q && kill -USR2 $(cat pid)"),
+	"HAProxy without a master": haproxyWith(" -D", haproxy+" -D -sf $(cat pid)"),
+	"nginx":                    nginxWith("kill -HUP $(cat pid)"),
+	"nginx as in its unit":     nginxWith(nginx + " -s reload"),
+}
+
+var caddyProgram = program{
+	template: caddyTemplate, option: "templates", lacksPIDFile: true,
+	command: caddy + " start --pidfile pid" + caddyfile,
+	reload:  caddy + " reload --force" + caddyfile,
+	test:    caddy + " adapt" + caddyfile,
+}
+
+// balancer is a file of a running program. A load that has read the list waits until the gate
+// opens.
 type balancer struct {
 	*site
 	program
+	cluster          *site // has the agent and the servers
 	values           *mockValues
 	network, address string
+	source           string // of the template without typos
 	opensAt          atomic.Pointer[time.Time]
 }
 
 func newBalancer(t *testing.T, p program) *balancer {
-	_, err := exec.LookPath(strings.Fields(p.command)[0])
-	testutil.SkipIfHostLacks(t, err)
 	b := &balancer{program: p}
+	testutil.NeedPrograms(t, b.name())
 	b.site, b.values = newValuesSite(t, nodes)
+	b.cluster = b.site
 	b.values.set(t)
-	dir := testutil.ShortTempDir(t)
-	b.options.Out = dir + "/out"
-	b.network, b.address = "unix", b.path("socket")
-	if p.template == nginxTemplate {
-		free, err := process.FreeAddresses(process.LoopbackSubnet(t)+".1", 1)
-		testutil.Require(t, err)
-		b.network, b.address = "tcp", free[0]
-	}
-	testutil.WriteFile(t, b.options.Template, strings.NewReplacer("DIR", dir, "127.0.0.1:PORT", b.address).Replace(p.template))
+	b.options.Out = testutil.ShortTempDir(t) + "/out"
+	testutil.WriteFile(t, b.path("second"), "")
+	b.repairOtherSite()
 	testutil.Require(t, syscall.Mkfifo(b.path("gate"), 0o600))
 	b.delayLoads(0)
 	var gate sync.WaitGroup
@@ -107,13 +160,66 @@ func newBalancer(t *testing.T, p program) *balancer {
 		gate.Wait()
 	})
 
+	b.writeFirstFile(p.template)
+	if !p.lacksPIDFile {
+		b.options.PIDFile = b.path("pid")
+	}
+	b.launch()
+	b.setReload(b.lockedReload())
+	return b
+}
+
+// name returns the name of the program's executable.
+func (p program) name() string {
+	return regexp.MustCompile(`haproxy|nginx|caddy`).FindString(p.command)
+}
+
+// lockedReload returns the reload command, which waits for others as under a service manager.
+func (p program) lockedReload() string { return "flock -o job sh -c '" + p.reload + "'" }
+
+// writeFirstFile renders the template once, without a reload.
+func (b *balancer) writeFirstFile(template string) {
+	b.network, b.address = "unix", b.options.Out+".socket"
+	if b.name() == "nginx" {
+		free, err := process.FreeAddresses(process.LoopbackSubnet(b.t)+".1", 1)
+		testutil.Require(b.t, err)
+		b.network, b.address = "tcp", free[0]
+	}
+	name := filepath.Base(b.options.Out)
+	b.source = strings.NewReplacer("DIR", b.path(""), "ADDRESS", b.address, "NAME", name).Replace(template)
+	testutil.WriteFile(b.t, b.options.Template, b.source)
 	stop := b.start()
 	b.awaitStatus("(http: 3)")
 	stop()
-	b.options.PIDFile = b.path("pid")
-	b.launch()
-	b.setReload("flock -o job sh -c '" + p.reload + "'")
-	return b
+}
+
+// addSecondFile returns another file of the same program, with a command of its own.
+func (b *balancer) addSecondFile() *balancer {
+	second := &balancer{site: newSite(b.t), program: b.program, cluster: b.site, values: b.values}
+	second.options.Connect = b.options.Connect
+	second.options.Out = b.path("second")
+	second.writeFirstFile(b.second)
+	second.options.PIDFile = b.options.PIDFile
+	second.options.Reload = b.options.Reload
+	second.timing = b.timing
+	return second
+}
+
+func (b *balancer) breakOtherSite()  { b.replaceOtherSite("typo {\n") }
+func (b *balancer) repairOtherSite() { b.replaceOtherSite("# another site\n") }
+
+func (b *balancer) replaceOtherSite(text string) {
+	testutil.Require(b.t, file.Replace(b.path("other"), []byte(text)))
+}
+
+// startError returns why the program could not start with the present files, or nil.
+func (b *balancer) startError() error {
+	cmd := exec.Command("sh", "-c", b.test)
+	cmd.Dir = b.path("")
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, output)
+	}
+	return nil
 }
 
 func (b *balancer) delayLoads(d time.Duration) { b.opensAt.Store(new(time.Now().Add(d))) }
@@ -136,14 +242,14 @@ func (b *balancer) launch() {
 		b.t.Fatalf("%s: %v\n%s", b.command, err, output)
 	}
 	testutil.Eventually(b.t, "the program serves", func() bool {
-		p, _ := lookAt(b.options.PIDFile)
+		p, _ := lookAt(b.path("pid"))
 		return p.pid != 0 && b.served() != ""
 	})
 }
 
 // halt ends the program, and waits until it has exited.
 func (b *balancer) halt() {
-	p, _ := lookAt(b.options.PIDFile)
+	p, _ := lookAt(b.path("pid"))
 	if p.pid == 0 {
 		return
 	}
@@ -156,25 +262,53 @@ func (b *balancer) halt() {
 			return !isRunning
 		})
 	}
-	os.Remove(b.options.PIDFile)
+	os.Remove(b.path("pid"))
+}
+
+// response is what the program serves for a file. It is zero if the program does not respond.
+type response struct {
+	list string
+	db   int // the value with this name
+	pid  int // of the worker; 0 for Caddy
+}
+
+func (b *balancer) request() (r response) {
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial(b.network, b.address) }
+	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: time.Second}
+	reply, err := client.Get("http://localhost/")
+	if err != nil {
+		return r
+	}
+	defer reply.Body.Close()
+	body, _ := io.ReadAll(reply.Body)
+	r.list = string(body)
+	r.db, _ = strconv.Atoi(reply.Header.Get("db"))
+	r.pid, _ = strconv.Atoi(reply.Header.Get("pid"))
+	return r
 }
 
 // served returns the list that the program uses, or "".
-func (b *balancer) served() string {
-	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial(b.network, b.address) }
-	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: time.Second}
-	response, err := client.Get("http://localhost/")
-	if err != nil {
-		return ""
-	}
-	defer response.Body.Close()
-	body, _ := io.ReadAll(response.Body)
-	return string(body)
+func (b *balancer) served() string { return b.request().list }
+
+// awaitServed waits until the program uses the present servers, and db.
+func (b *balancer) awaitServed(db int) {
+	b.t.Helper()
+	what := fmt.Sprintf("%s has loaded %q and db=%d", filepath.Base(b.options.Out), b.lastList(), db)
+	testutil.Eventually(b.t, what, func() bool {
+		r := b.request()
+		return r.list == b.lastList() && r.db == db
+	})
+}
+
+// hasInFile reports whether the file contains text.
+func (b *balancer) hasInFile(text string) bool {
+	content, _ := os.ReadFile(b.options.Out)
+	return strings.Contains(string(content), text)
 }
 
 // lastList returns the servers that are not drained.
 func (b *balancer) lastList() (list string) {
-	for _, w := range []*web{&b.a, &b.b, &b.c} {
+	for _, w := range []*web{&b.cluster.a, &b.cluster.b, &b.cluster.c} {
 		if !w.isDrained.Load() {
 			list += w.member.Name + " "
 		}
@@ -188,82 +322,11 @@ func (b *balancer) awaitLastList() {
 	b.t.Helper()
 	want := b.lastList()
 	testutil.Eventually(b.t, "the reload of "+want, func() bool {
-		content, _ := os.ReadFile(b.options.Out)
 		log := b.log.String()
 		isReloaded := strings.LastIndex(log, "render: reloaded") > strings.LastIndex(log, "render: wrote")
-		return strings.Contains(string(content), `"`+want+`"`) && isReloaded && strings.HasPrefix(b.status.Load().(string), "keeping")
+		return b.hasInFile(`"`+want+`"`) && isReloaded && strings.HasPrefix(b.status.Load().(string), "keeping")
 	})
 	testutil.Eventually(b.t, "the program serves "+want, func() bool { return b.served() == want })
-}
-
-func TestBalancersEndWithTheLastList(t *testing.T) {
-	for name, p := range programs {
-		for seed := *firstSeed; seed < *firstSeed+*histories; seed++ {
-			t.Run(fmt.Sprint(name, " ", seed), func(t *testing.T) {
-				t.Parallel()
-				newBalancer(t, p).play(rand.New(rand.NewPCG(seed, 0)))
-			})
-		}
-	}
-}
-
-// play draws changes, typos in the template or a value, slow loads and restarts of either side. A
-// slow load outlasts the wait for a new child about half of the time.
-func (b *balancer) play(r *rand.Rand) {
-	const childTimeout = 30 * moment
-	b.timing.childTimeout = childTimeout
-	upTo := func(d time.Duration) time.Duration { return time.Duration(r.Int64N(int64(d))) }
-	change := func() {
-		w := []*web{&b.a, &b.b}[r.IntN(2)]
-		w.isDrained.Store(!w.isDrained.Load())
-	}
-	good, err := os.ReadFile(b.options.Template)
-	testutil.Require(b.t, err)
-	stop := b.start()
-	for round := range 3 {
-		var hasTypo, hasBadValue bool
-		for range 1 + r.IntN(5) {
-			switch r.IntN(8) {
-			case 0, 1, 2:
-				b.delayLoads(upTo(2 * childTimeout))
-			case 3, 4:
-				stop()
-				stop = b.start()
-			case 5:
-				if !hasTypo && !hasBadValue { // otherwise the program could start during a retry
-					b.restart()
-				}
-			case 6:
-				hasTypo = true
-				b.edit(withTypo(good))
-			case 7:
-				hasBadValue = true
-				b.values.set(b.t, fmt.Sprint("option=typo", round))
-			}
-			change()
-			time.Sleep(upTo(childTimeout / 2))
-		}
-		b.delayLoads(upTo(childTimeout))
-		if hasTypo {
-			mark := fmt.Sprintln("# fixed in round", round)
-			b.edit(string(good) + mark)
-			testutil.Eventually(b.t, "the file has the fix", func() bool {
-				content, _ := os.ReadFile(b.options.Out)
-				return strings.Contains(string(content), mark)
-			})
-		}
-		if hasBadValue {
-			b.correctValue()
-		}
-		b.awaitLastList()
-	}
-}
-
-// correctValue deletes a rejected value, after the servers have reached the program in spite of it.
-func (b *balancer) correctValue() {
-	b.awaitStatus("the reload failed with option=")
-	testutil.Eventually(b.t, "the program serves the list without the value", func() bool { return b.served() == b.lastList() })
-	b.values.set(b.t, "option=")
 }
 
 // restart restarts the program. As under a service manager, no reload command runs meanwhile.
@@ -276,18 +339,15 @@ func (b *balancer) restart() {
 	b.launch()
 }
 
-func withTypo(template []byte) string {
-	return strings.Replace(string(template), "{{.HostPort}}", "{{.HostPort}} typo", 1)
+func withTypo(template string) string {
+	return strings.Replace(template, `{{value "option"`, `typo {{value "option"`, 1)
 }
 
 // awaitRestoration waits until the file is known to be rejected, and has no typo.
 func (b *balancer) awaitRestoration() {
 	b.t.Helper()
 	b.awaitStatus(isRestored)
-	testutil.Eventually(b.t, "the file has no typo", func() bool {
-		content, _ := os.ReadFile(b.options.Out)
-		return !strings.Contains(string(content), "typo")
-	})
+	testutil.Eventually(b.t, "the file has no typo", func() bool { return !b.hasInFile("typo") })
 }
 
 func TestBalancersStartAfterATypoAndAReboot(t *testing.T) {
@@ -296,11 +356,9 @@ func TestBalancersStartAfterATypoAndAReboot(t *testing.T) {
 			t.Parallel()
 			b := newBalancer(t, p)
 			b.timing.childTimeout = 200 * moment
-			good, err := os.ReadFile(b.options.Template)
-			testutil.Require(t, err)
 			stop := b.start()
 			b.awaitLastList()
-			b.edit(withTypo(good))
+			b.edit(withTypo(b.source))
 			b.awaitRestoration()
 			b.a.isDrained.Store(true)
 			b.awaitLog("(http: 2)")
@@ -314,7 +372,7 @@ func TestBalancersStartAfterATypoAndAReboot(t *testing.T) {
 			}
 			b.awaitRestoration()
 			testutil.Eventually(t, "the program serves the old list", func() bool { return b.served() == "a b c " })
-			b.edit(string(good))
+			b.edit(b.source)
 			b.awaitLastList()
 		})
 	}

@@ -137,3 +137,24 @@ func readFields(t *testing.T, path string) (fields map[string]any) {
 	testutil.Require(t, json.Unmarshal(content, &fields))
 	return fields
 }
+
+// The build de4735e3 has written the files in testdata/held. Its program has rejected upload=50MB.
+func TestStoredHeldValueStaysOutOfTheFile(t *testing.T) {
+	const dir = "testdata/held/"
+	c := checks{"http": nil}
+	s := newState(c, map[string]string{})
+	testutil.Require(t, s.load(dir+"state.json"))
+	path := filepath.Join(t.TempDir(), "state")
+	testutil.Require(t, s.save(path))
+	testutil.WantEqual(t, "the saved state", readFields(t, path), readFields(t, dir+"state.json"))
+
+	s.holdStored(time.Now(), defaultTiming)
+	wantError(t, s.problem(), `the reload failed with upload="50MB"`)
+	l, err := readLayout(t.Context(), dir+"template", c, time.Hour)
+	testutil.Require(t, err)
+	r := renderer{checks: c, layout: l, state: s, log: newReporter(printLines(io.Discard), time.Hour)}
+	r.samplers = newSamplers(c, fastTiming)
+	p, err := l.fill(t.Context(), r.decide(s.Services["http"].Known["web1"].Seen, serverlist.View{}, true).input)
+	testutil.Require(t, err)
+	wantFile(t, dir+"out", string(p.text))
+}

@@ -27,7 +27,7 @@ func (b *balancer) takePort() net.Listener {
 	content, err := os.ReadFile(b.options.Out)
 	testutil.Require(b.t, err)
 	text := string(content) + "frontend stats\n  bind " + taken.Addr().String() + "\n"
-	if b.template == nginxTemplate {
+	if b.name() == "nginx" {
 		text = strings.Replace(string(content), "server {", "server { listen "+taken.Addr().String()+";", 1)
 	}
 	testutil.WriteFile(b.t, b.options.Out, text)
@@ -119,7 +119,7 @@ func TestTakenPortOfNginxIsAnOrdinaryFailure(t *testing.T) {
 	b := newBalancer(t, programs["nginx"])
 	b.takePort()
 	b.timing.childTimeout = 100 * moment
-	err := newReloader(b.options, b.timing).reload(t.Context())
+	err := reloadOnce(t, newReloader(b.options, b.timing))
 	wantError(t, err, "did not start a new child")
 	_, isRejected := errors.AsType[*rejectedLoad](err)
 	testutil.Want(t, "attempts become rarer", isRejected, false)
