@@ -2,6 +2,7 @@ package render
 
 import (
 	"errors"
+	"math/rand/v2"
 	"time"
 )
 
@@ -25,6 +26,12 @@ type backoff struct {
 }
 
 func newBackoff(t timing) *backoff { return &backoff{t, t.backoffMin, t.backoffMin} }
+
+// jittered shortens the delay of a retry at random. Two files of one program change together, so
+// each retry of one would otherwise meet the retry of the other's rejected text.
+func (t timing) jittered(delay time.Duration) time.Duration {
+	return delay - rand.N(min(t.jitter, delay/2)+1)
+}
 
 // after takes the result of an attempt, and returns the delay until the next, or 0 for a success.
 func (b *backoff) after(err error) (delay time.Duration) {

@@ -26,3 +26,14 @@ func TestOnlyRejectedLoadsBecomeRare(t *testing.T) {
 	want(rejected, 2)
 	want(other, 2)
 }
+
+func TestRetriesOfTwoFilesDriftApart(t *testing.T) {
+	delays := map[time.Duration]bool{}
+	for range 100 {
+		delay := defaultTiming.jittered(10 * time.Second)
+		testutil.Want(t, "the delay is 9 to 10 s", delay >= 9*time.Second && delay <= 10*time.Second, true)
+		delays[delay] = true
+	}
+	testutil.Want(t, "the delays differ", len(delays) > 1, true)
+	testutil.Want(t, "an immediate retry", defaultTiming.jittered(0), 0)
+}
