@@ -4,8 +4,11 @@ package main
 
 import (
 	"cmp"
+	"crypto/rand"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -45,40 +49,102 @@ func shellIn(t *testing.T, namespace, script string) string {
 type pod struct {
 	*process.Agent
 	name, ip, namespace string
-	keyFile             string // the secret, as a path on this host
+	root                string // the container's files, as a path on this host
 	output              *process.Output
 }
 
-// startPods starts two containers in one network, with the key at keyPath. The name "serf" has
-// their addresses. environment returns the variables of a pod.
-func startPods(t *testing.T, keyPath string, environment func(pod) []string) []pod {
+// workload describes the containers of an example.
+type workload struct {
+	names       []string // the host names, which are the default of the members' names
+	keyPath     string   // where a container has the secret
+	volume      string   // the directory that outlasts a container; "" if there is none
+	environment func(pod) []string
+}
+
+// cluster has the running containers of a workload.
+type cluster struct {
+	workload
+	pods   []pod
+	secret string // the file on this host that the containers share
+}
+
+// start starts the containers with a new key.
+func (w workload) start(t *testing.T) *cluster {
 	t.Helper()
-	pods := []pod{{name: "serf-0", ip: "10.93.0.1", namespace: newNamespace(t)}, {name: "serf-1", ip: "10.93.0.2", namespace: newNamespace(t)}}
-	shellIn(t, pods[0].namespace, "ip link add eth0 type veth peer name eth0 netns "+pods[1].namespace)
-	install := func(path, content string) {
-		cmd := exec.Command("install", "-D", "-m0400", "-o65532", "/dev/stdin", path)
-		cmd.Stdin = strings.NewReader(content)
-		run(t, cmd)
+	c := &cluster{workload: w, secret: t.TempDir() + "/gossip.key"}
+	testutil.WriteFile(t, c.secret, base64.StdEncoding.EncodeToString([]byte(rand.Text()[:24])))
+	testutil.Require(t, os.Chown(c.secret, 65532, 0))
+	testutil.Require(t, os.Chmod(c.secret, 0o400))
+	c.create(t, 1)
+	return c
+}
+
+// create starts new containers in a new network, in which the name "serf" has their addresses. These
+// begin with 10.93.0.first. A container takes over the volume of its predecessor.
+func (c *cluster) create(t *testing.T, first int) {
+	t.Helper()
+	network, hosts := newNamespace(t), ""
+	shellIn(t, network, "ip link add bridge0 up type bridge")
+	pods := make([]pod, len(c.names))
+	for i, name := range c.names {
+		pods[i] = pod{name: name, ip: fmt.Sprint("10.93.0.", first+i), namespace: newNamespace(t)}
+		hosts += pods[i].ip + " serf\n"
 	}
-	key := ""
 	for i, p := range pods {
-		c := unpack(t)
+		shellIn(t, network, fmt.Sprintf("ip link add pod%d up master bridge0 type veth peer name eth0 netns %s", i, p.namespace))
 		shellIn(t, p.namespace, "ip addr add "+p.ip+"/24 dev eth0; ip link set eth0 up")
-		if key == "" {
-			key = run(t, exec.Command("chroot", c.root, "/usr/bin/serf", "keygen"))
+		files := unpack(t)
+		p.root = files.root
+		run(t, exec.Command("install", "-d", filepath.Dir(p.root+c.keyPath)))
+		testutil.Require(t, os.Link(c.secret, p.root+c.keyPath))
+		testutil.Require(t, os.WriteFile(p.root+"/etc/hosts", []byte(hosts), 0o644))
+		if c.pods != nil && c.volume != "" {
+			run(t, exec.Command("cp", "-aT", c.pods[i].root+c.volume, p.root+c.volume))
 		}
-		p.keyFile = c.root + keyPath
-		install(p.keyFile, key)
-		install(c.root+"/etc/hosts", "10.93.0.1 serf\n10.93.0.2 serf\n")
 		p.output = new(process.Output)
-		p.Agent = c.agent(p.namespace, environment(p))
-		// The host name is the default of the node name.
+		p.Agent = files.agent(p.namespace, c.environment(p))
 		p.Wrapper = append([]string{"unshare", "--uts", "sh", "-c", `hostname "$0" && exec "$@"`, p.name}, p.Wrapper...)
 		p.Output = p.output
 		launch(t, p.Agent)
 		pods[i] = p
 	}
-	return pods
+	c.pods = pods
+	for _, p := range pods {
+		p.awaitOutput(t, fmt.Sprintf(`^(.*\balive\b.*\n){%d}$`, len(pods)), "serf", "members", "-status=alive")
+	}
+}
+
+// checkValuesSurvive sets a value, calls change, and then replaces all containers at the same time,
+// as an upgrade does. The new ones have other addresses.
+func (c *cluster) checkValuesSurvive(t *testing.T, change func()) {
+	t.Helper()
+	c.pods[0].exec(t, "serf", "values", "-set", "db.host=10.0.0.6")
+	change()
+	var stopping sync.WaitGroup
+	for _, p := range c.pods {
+		stopping.Go(func() {
+			if _, err := p.Stop(syscall.SIGINT, time.Minute); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	stopping.Wait()
+	c.create(t, 11)
+	for _, p := range c.pods {
+		p.awaitOutput(t, `^10\.0\.0\.6\n$`, "serf", "values", "-get", "db.host")
+	}
+}
+
+// awaitOutput repeats a command in the container until its output matches pattern.
+func (p pod) awaitOutput(t *testing.T, pattern string, command ...string) {
+	t.Helper()
+	var got []byte
+	if !process.Poll(time.Minute, 100*time.Millisecond, func() bool {
+		got, _ = p.command(command...).CombinedOutput()
+		return regexp.MustCompile(pattern).Match(got)
+	}) {
+		t.Fatalf("%s in %s: got %q, want %s\n%s", command, p.name, got, pattern, p.output)
+	}
 }
 
 // exec runs a command in the container, with its environment, and returns the output.
@@ -95,8 +161,9 @@ func (p pod) command(command ...string) *exec.Cmd {
 
 // checkRotation replaces the key as the manual describes for a tool, docker or kubectl. The second
 // pod restarts before and after its secret has changed. healthy runs the health check of a pod.
-func checkRotation(t *testing.T, pods []pod, tool string, healthy func(pod) bool) {
+func (c *cluster) checkRotation(t *testing.T, tool string, healthy func(pod) bool) {
 	t.Helper()
+	pods := c.pods
 	awaitHealth := func(p pod, want bool) {
 		t.Helper()
 		if !process.Poll(time.Minute, 100*time.Millisecond, func() bool { return healthy(p) == want }) {
@@ -111,7 +178,6 @@ func checkRotation(t *testing.T, pods []pod, tool string, healthy func(pod) bool
 		launch(t, p.Agent)
 	}
 	for _, p := range pods {
-		testutil.Eventually(t, "both are members", func() bool { return strings.Count(p.exec(t, "serf", "members"), "alive") == 2 })
 		awaitHealth(p, true)
 	}
 	step := regexp.MustCompile(`(?m)^` + tool + ` .* (serf keys .*) <new.key &&$`).FindStringSubmatch(readExample(t, examples+"/../keys.md"))
@@ -129,9 +195,7 @@ func checkRotation(t *testing.T, pods []pod, tool string, healthy func(pod) bool
 	if healthy(pods[1]) {
 		t.Error("the pod with the old key is healthy")
 	}
-	for _, p := range pods {
-		testutil.WriteFile(t, p.keyFile, key)
-	}
+	testutil.Require(t, os.WriteFile(c.secret, []byte(key), 0))
 	restart(pods[1])
 	for _, p := range pods {
 		awaitHealth(p, true)
@@ -154,13 +218,8 @@ func (p pod) wantStatus(t *testing.T, url, want string) {
 func checkCluster(t *testing.T, pods []pod) {
 	t.Helper()
 	await := func(p pod, status string) {
-		pattern, members := regexp.MustCompile(`(?m)^serf-0 +10\.93\.0\.1:7946 +`+status+`\s+serf-1 +10\.93\.0\.2:7946 +alive`), ""
-		if !process.Poll(time.Minute, 100*time.Millisecond, func() bool {
-			members = p.exec(t, "serf", "members")
-			return pattern.MatchString(members)
-		}) {
-			t.Fatalf("members of %s: got %q, want serf-0 %s\n%s", p.name, members, status, p.output)
-		}
+		const line = `%s +%s:7946 +%s\s+`
+		p.awaitOutput(t, fmt.Sprintf("(?m)^"+line+line, pods[0].name, pods[0].ip, status, pods[1].name, pods[1].ip, "alive"), "serf", "members")
 	}
 	for _, p := range pods {
 		await(p, "alive")
@@ -184,28 +243,76 @@ func decodeExample(t *testing.T, name string, to any) {
 	}
 }
 
-func TestComposeExampleFormsHealthyCluster(t *testing.T) {
-	t.Parallel()
+// composeExample returns the containers of compose.yaml and their health check.
+func composeExample(t *testing.T) (w workload, healthCheck []string) {
+	t.Helper()
 	var file struct {
 		Services map[string]struct {
-			Environment map[string]string
-			Secrets     []string
-			Healthcheck struct{ Test []string }
+			Hostname         string
+			Environment      map[string]string
+			Secrets, Volumes []string
+			Networks         map[string]struct{ Aliases []string }
+			Healthcheck      struct{ Test []string }
 		}
 	}
 	decodeExample(t, "compose.yaml", &file)
-	service := file.Services["serf"]
-	pods := startPods(t, "/run/secrets/"+service.Secrets[0], func(p pod) (list []string) {
-		for name, value := range service.Environment {
+	first := file.Services["serf1"]
+	w.names = slices.Sorted(maps.Keys(file.Services))
+	w.keyPath = "/run/secrets/" + first.Secrets[0]
+	_, w.volume, _ = strings.Cut(first.Volumes[0], ":")
+	for name, service := range file.Services {
+		testutil.Want(t, "host name of "+name, service.Hostname, name)
+		testutil.WantList(t, "volumes of "+name, service.Volumes, name+":"+w.volume)
+		testutil.WantList(t, "aliases of "+name, service.Networks["default"].Aliases, "serf")
+		testutil.WantEqual(t, "environment of "+name, service.Environment, first.Environment)
+	}
+	w.environment = func(p pod) (list []string) {
+		for name, value := range first.Environment {
 			list = append(list, name+"="+value)
 		}
-		if p.name == "serf-1" { // the health check must follow these settings
-			list = append(list, "SERF_AGENT_RPC_ADDR=0.0.0.0:7000", "SERF_AGENT_RPC_AUTH_FILE=/run/secrets/"+service.Secrets[0])
+		if p.name == "serf2" { // the health check must follow these settings
+			list = append(list, "SERF_AGENT_RPC_ADDR=0.0.0.0:7000", "SERF_AGENT_RPC_AUTH_FILE="+w.keyPath)
 		}
 		return list
+	}
+	return w, first.Healthcheck.Test[1:]
+}
+
+func TestComposeExampleKeepsValuesAndIsHealthy(t *testing.T) {
+	t.Parallel()
+	w, healthCheck := composeExample(t)
+	c := w.start(t)
+	c.checkValuesSurvive(t, func() {
+		c.checkRotation(t, "docker", func(p pod) bool { return p.command(healthCheck...).Run() == nil })
 	})
-	checkRotation(t, pods, "docker", func(p pod) bool { return p.command(service.Healthcheck.Test[1:]...).Run() == nil })
-	checkCluster(t, pods)
+	checkCluster(t, c.pods)
+}
+
+func TestComposeLockOutReachesEveryAgent(t *testing.T) {
+	t.Parallel()
+	w, _ := composeExample(t)
+	trusted := len(w.names)
+	w.names = append(w.names, "web3")
+	c := w.start(t)
+
+	// This docker knows only "compose exec -T SERVICE COMMAND".
+	script := `docker() { [ "$1 $2 $3" = "compose exec -T" ] && service=$4 && shift 4 && "in_$service" "$@"; }` + "\n"
+	for _, p := range c.pods[:trusted] {
+		cmd := p.command()
+		script += fmt.Sprintf("in_%s() { env '%s' \"$@\"; }\n", p.name, strings.Join(slices.Concat(cmd.Env, cmd.Args), "' '"))
+	}
+	script += "in_serf1 serf keygen >new.key\n"
+	for _, start := range []string{"sudo cp new.key gossip.key", "docker compose exec -T serf1 serf keys -switch"} {
+		script += testutil.ManualExample(t, examples+"/../keys.md", start)
+	}
+	c.checkValuesSurvive(t, func() {
+		steps := exec.Command("sh", "-ec", script)
+		steps.Dir = filepath.Dir(c.secret)
+		if got := run(t, steps); !strings.Contains(got, "Locked out and removed: web3\n") {
+			t.Errorf("output of the steps: got %q, want only web3 to be locked out", got)
+		}
+		c.names, c.pods = c.names[:trusted], c.pods[:trusted]
+	})
 }
 
 // probe is a health check of Kubernetes.
@@ -221,10 +328,12 @@ func (pr probe) url(p pod) string {
 }
 
 // startWorkload starts the pods of a Kubernetes example, probes them, and replaces their key.
-func startWorkload(t *testing.T, name string) []pod {
+func startWorkload(t *testing.T, name string) *cluster {
 	t.Helper()
 	var file struct {
 		Spec struct {
+			VolumeClaimTemplates []struct{ Metadata struct{ Name string } }
+
 			Template struct {
 				Spec struct {
 					Containers []struct {
@@ -232,7 +341,7 @@ func startWorkload(t *testing.T, name string) []pod {
 							Name, Value string
 							ValueFrom   struct{ FieldRef struct{ FieldPath string } }
 						}
-						VolumeMounts                  []struct{ MountPath string }
+						VolumeMounts                  []struct{ Name, MountPath string }
 						ReadinessProbe, LivenessProbe probe
 					}
 				}
@@ -241,7 +350,13 @@ func startWorkload(t *testing.T, name string) []pod {
 	}
 	decodeExample(t, name, &file)
 	c := file.Spec.Template.Spec.Containers[0]
-	pods := startPods(t, c.VolumeMounts[0].MountPath+"/gossip.key", func(p pod) (list []string) {
+	w := workload{names: []string{"serf-0", "serf-1"}, keyPath: c.VolumeMounts[0].MountPath + "/gossip.key"}
+	for _, mount := range c.VolumeMounts {
+		if claims := file.Spec.VolumeClaimTemplates; len(claims) > 0 && claims[0].Metadata.Name == mount.Name {
+			w.volume = mount.MountPath
+		}
+	}
+	w.environment = func(p pod) (list []string) {
 		fields := map[string]string{"metadata.name": p.name, "spec.nodeName": p.name, "status.hostIP": p.ip}
 		var references []string
 		for _, v := range c.Env {
@@ -249,32 +364,34 @@ func startWorkload(t *testing.T, name string) []pod {
 			list, references = append(list, v.Name+"="+value), append(references, "$("+v.Name+")", value)
 		}
 		return list
-	})
-	for _, p := range pods {
+	}
+	started := w.start(t)
+	for _, p := range started.pods {
 		for _, probe := range []probe{c.ReadinessProbe, c.LivenessProbe} {
 			p.wantStatus(t, probe.url(p), "200")
 		}
 		p.wantStatus(t, "http://127.0.0.1:7380/metrics", "200")
 		p.wantStatus(t, "http://127.0.0.1:7380/v1/members", "401")
 	}
-	checkRotation(t, pods, "kubectl", func(p pod) bool {
+	started.checkRotation(t, "kubectl", func(p pod) bool {
 		return exec.Command("ip", "netns", "exec", p.namespace, "curl", "-sf", "--noproxy", "*", c.ReadinessProbe.url(p)).Run() == nil
 	})
-	return pods
+	return started
 }
 
-func TestStatefulSetExampleServesOtherPods(t *testing.T) {
+func TestStatefulSetExampleServesPodsAndKeepsValues(t *testing.T) {
 	t.Parallel()
-	pods := startWorkload(t, "kubernetes-statefulset.yaml")
+	c := startWorkload(t, "kubernetes-statefulset.yaml")
 	for path, status := range map[string]string{"/metrics": "200", "/readyz": "200", "/livez": "200", "/v1/members": "401", "/v1/events": "401"} {
-		pods[1].wantStatus(t, "http://serf-0.serf:7380"+path, status)
+		c.pods[1].wantStatus(t, "http://serf-0.serf:7380"+path, status)
 	}
-	checkCluster(t, pods)
+	c.checkValuesSurvive(t, func() {})
+	checkCluster(t, c.pods)
 }
 
 func TestDaemonSetExampleKeepsRPCFromNode(t *testing.T) {
 	t.Parallel()
-	pods := startWorkload(t, "kubernetes.yaml")
+	pods := startWorkload(t, "kubernetes.yaml").pods
 	if got := strings.Fields(shellIn(t, pods[0].namespace, "ss -Hltn | awk '{print $4}' | sort")); !slices.Equal(got, []string{"10.93.0.1:7946", "127.0.0.1:7380"}) {
 		t.Errorf("listeners on the node: got %q, want only gossip and HTTP", got)
 	}
