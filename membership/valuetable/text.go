@@ -13,6 +13,21 @@ import (
 // ErrTooLong is the error of a text that exceeds TextBytesMax.
 var ErrTooLong = fmt.Errorf("a value can be at most %d bytes", TextBytesMax)
 
+// changeNamesMax limits the names in a change, so that it fits into a request. An agent would close
+// the connection after a larger one, and the writer would not learn that nothing has changed. The
+// limit exceeds ValuesMax, because the backup of a table that a merge has overfilled is valid.
+const changeNamesMax = 4 * ValuesMax
+
+// tooManyNamesError is the ErrFull of a change with that many names.
+type tooManyNamesError int
+
+func (e tooManyNamesError) Error() string {
+	return fmt.Sprintf("the change has %d names, but a cluster can have at most %d values",
+		int(e), ValuesMax)
+}
+
+func (tooManyNamesError) Unwrap() error { return ErrFull }
+
 // Check returns an error unless name can have the text.
 func Check(name, text string) error {
 	if !isName(name) {
@@ -25,10 +40,14 @@ func Check(name, text string) error {
 	return nil
 }
 
-// CheckChange returns an error unless texts has names, and each name can have its text.
+// CheckChange returns an error unless texts has names, and each name can have its text. The error
+// matches ErrFull if there are far more names than a cluster can have.
 func CheckChange(texts map[string]string) error {
 	if len(texts) == 0 {
 		return errors.New("the change does not have any names")
+	}
+	if len(texts) > changeNamesMax {
+		return tooManyNamesError(len(texts))
 	}
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		if err := Check(name, texts[name]); err != nil {
