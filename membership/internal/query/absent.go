@@ -15,7 +15,7 @@ const absentRepeats = 8
 
 // absent returns the sorted names of the members that have failed, and of those that have left.
 func (qs *Service) absent() (failed, left []string) {
-	remembered := qs.table.AllRemembered()
+	remembered := qs.table.Memory().All()
 	if qs.table.Present() == qs.table.Len() && len(remembered) == 0 {
 		return nil, nil
 	}

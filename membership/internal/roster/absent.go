@@ -28,40 +28,41 @@ type Absent struct {
 }
 
 // Absent returns the remembered members. Until a peer has been heard, all of them are private.
-func (t *Table) Absent() Absent {
-	m := &t.memory
-	if len(m.byName) == 0 {
+func (m *Memory) Absent() Absent {
+	if m.members.len() == 0 {
+		m.absent = nil
 		return Absent{}
 	}
-	if m.absent == nil {
-		m.absent = t.newAbsent()
+	if m.absent == nil || m.absentVersion != m.Version() {
+		m.absent = m.newAbsent()
+		m.absentVersion = m.Version()
 	}
 	return *m.absent
 }
 
-func (t *Table) newAbsent() *Absent {
-	a := &Absent{Absences: make(map[string]Absence, len(t.memory.byName))}
-	for _, x := range t.rememberedList() {
+func (m *Memory) newAbsent() *Absent {
+	a := &Absent{Absences: make(map[string]Absence, m.members.len())}
+	for _, x := range m.members.list() {
 		switch {
-		case t.memory.isCurrent && !x.isPrivate:
+		case m.isCurrent && !x.isPrivate:
 			a.Remembered = append(a.Remembered, x.member)
-		case x.member.Status == eventbus.StatusFailed && x.member.Name != "":
+		case x.hasFailed() && x.member.Name != "":
 			a.Private = append(a.Private, x.member)
 		default:
 			continue
 		}
-		a.Absences[x.member.Name] = Absence{Since: t.env.Time(x.since), TagsUnknown: !x.hasTags}
+		a.Absences[x.member.Name] = Absence{Since: m.env.Time(x.since), TagsUnknown: !x.hasTags}
 	}
 	return a
 }
 
-// AllRemembered returns the remembered members including the private ones, sorted by name. There
-// are none until a peer has been heard.
-func (t *Table) AllRemembered() (members []*eventbus.Member) {
-	if !t.memory.isCurrent {
+// All returns the remembered members including the private ones, sorted by name. There are none
+// until a peer has been heard.
+func (m *Memory) All() (members []*eventbus.Member) {
+	if !m.isCurrent {
 		return nil
 	}
-	for _, x := range t.rememberedList() {
+	for _, x := range m.members.list() {
 		if x.member.Name != "" {
 			members = append(members, x.member)
 		}
@@ -70,10 +71,30 @@ func (t *Table) AllRemembered() (members []*eventbus.Member) {
 }
 
 // IsLost reports whether the named member is remembered as failed.
-func (t *Table) IsLost(name string) bool {
-	x := t.memory.byName[name]
-	return x != nil && x.member.Status == eventbus.StatusFailed
+func (m *Memory) IsLost(name string) bool {
+	x := m.members.find(name)
+	return x != nil && x.hasFailed()
 }
 
-// MemoryVersion increases with every change of the remembered members.
-func (t *Table) MemoryVersion() uint64 { return t.memory.version }
+// Version increases with every change of what Absent, All and IsLost return.
+func (m *Memory) Version() uint64 {
+	if m.isCurrent {
+		return m.members.version + 1
+	}
+	return m.members.version
+}
+
+// generation is Version, but also increases with every change of the watch.
+func (m *Memory) generation() uint64 { return m.Version() + m.watchChanges }
+
+// sum returns a hash of the watch, and of the failed members that are in the view.
+func (m *Memory) sum() uint64 {
+	sum := m.watch.id
+	if m.hasAsked {
+		sum++ // the list may never arrive, so the sum must differ from that of any watch
+	}
+	if m.isCurrent {
+		sum += m.members.failedSum
+	}
+	return sum
+}

@@ -31,7 +31,7 @@ func restarted(members int, failedAgo time.Duration) *parttest.Parts {
 
 func remembered(p *parttest.Parts) string {
 	var words []string
-	for _, m := range p.Table.Absent().Remembered {
+	for _, m := range p.Table.Memory().Absent().Remembered {
 		words = append(words, fmt.Sprint(m.Name, " ", m.Status))
 	}
 	return strings.Join(words, ", ")
@@ -69,7 +69,7 @@ func TestExpiredMemberIsContactedInTheFirstHourAndWhileAlone(t *testing.T) {
 		p := restarted(tt.members, 7*24*time.Hour)
 		p.Table.Arm(0)
 		p.Table.Fire(int64(tt.after), nil)
-		testutil.Want(t, fmt.Sprint(tt), p.Table.IsLost("m6"), tt.want)
+		testutil.Want(t, fmt.Sprint(tt), p.Table.Memory().IsLost("m6"), tt.want)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/eventbus"
 	"serf/membership/internal/wire"
 	"serf/sim/testutil"
 	"serf/swim"
@@ -51,7 +52,7 @@ func TestIdenticalStateIsMergedLikeDecodedState(t *testing.T) {
 			if change.name == "nothing" && caching.syncer.cachedStatuses() == nil {
 				t.Fatal("the status list was not cached")
 			}
-			decoding.table.statuses = nil
+			decoding.table.statuses.clear()
 			for _, m := range []*fixture{caching, decoding} {
 				m.merge(state)
 				m.takeChanges()
@@ -76,5 +77,22 @@ func TestStateOfARangeHasOnlyItsMembers(t *testing.T) {
 	state, err := newFixture("peer").syncer.Decode(encoded)
 	if err != nil || members != len(want) || len(state.StatusLTimes) != len(want) || len(want) == len(names) {
 		t.Errorf("got %d members, the state %+v and the error %v; want %v", members, state, err, want)
+	}
+}
+
+func TestCachedStatusesFollowEveryChange(t *testing.T) {
+	for name, change := range map[string]func(*Table){
+		"the time of a leave": func(t *Table) { t.setLeaveLTime(t.find("a"), 3) },
+		"a remembered member": func(t *Table) {
+			t.memory.members.put(&remembered{member: &eventbus.Member{Name: "b"}})
+		},
+	} {
+		m := newFixture("self")
+		m.join("self", "a")
+		m.table.OnJoinIntent(0, 9, "a")
+		m.table.memory.assumeWatch()
+		before := m.encode(0)
+		change(&m.table)
+		testutil.Want(t, name+" changes the push/pull", !slices.Equal(m.encode(0), before), true)
 	}
 }

@@ -143,18 +143,14 @@ func (t *Table) LTime(name string) uint64 { return t.ltime(t.find(name)) }
 // Sums returns hashes of the last intents of the alive and leaving members, and of the failed ones.
 // Those include the remembered ones and the watch, so that push/pulls follow if a peer knows better.
 func (t *Table) Sums() (intents uint64, failed uint32) {
-	sum := t.sums.failed + t.memory.watch.id
-	if t.memory.hasAsked {
-		sum++ // the list may never arrive, so the sum must differ from that of any watch
-	}
-	if t.memory.isCurrent {
-		sum += t.memory.failedSum
-	}
-	return t.sums.intents, uint32(sum)
+	return t.sums.intents, uint32(t.sums.failed + t.memory.sum())
 }
 
-// Generation increases with every change of a member.
-func (t *Table) Generation() uint64 { return t.generation }
+// Generation increases with every change of a member, a remembered member or the watch.
+func (t *Table) Generation() uint64 { return t.generation + t.memory.generation() }
+
+// Memory returns the remembered members.
+func (t *Table) Memory() *Memory { return &t.memory }
 
 // TakeChanges returns the member events since the last call, and the Lamport times of the join
 // intents that the local member must gossip. The slices are valid until the table changes.
