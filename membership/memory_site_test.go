@@ -56,6 +56,9 @@ func (s *site) switchOn(h *host) {
 	if !recovered.KnownAt.IsZero() {
 		recovered.KnownAt = recovered.KnownAt.Add(-d.jump)
 	}
+	if !recovered.LeftAt.IsZero() {
+		recovered.LeftAt = recovered.LeftAt.Add(-d.jump)
+	}
 	for name, about := range recovered.About {
 		if about.Since != 0 {
 			about.Since -= int64(d.jump / time.Second)

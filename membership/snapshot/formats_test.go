@@ -6,6 +6,7 @@ import (
 	"os"
 	"reflect"
 	"testing"
+	"time"
 
 	"serf/eventbus"
 	"serf/sim/testutil"
@@ -28,6 +29,33 @@ func TestEarlierFormatsOpenWhole(t *testing.T) {
 			Failed: []JoinTarget{{"n4", addr(5)}, {"n2", addr(3)}},
 			Clock:  40, EventClock: 21, QueryClock: 9, EventsBefore: 17, Left: true,
 			Events: []eventbus.EventKey{{LTime: 19, Hash: 0xabcd}, {LTime: 21, Hash: 0x1234}},
+		}
+		content, err := os.ReadFile("testdata/" + file)
+		testutil.Require(t, err)
+		s, report := Replay(bytes.NewReader(content), true)
+		if got := s.Recovered(); !reflect.DeepEqual(got, want) || report.Skipped+report.Damaged > 0 {
+			t.Errorf("%s: got %+v, %+v; want %+v", file, got, report, want)
+		}
+	}
+}
+
+// Both files are those of an agent that has left a cluster with a failed and a left member.
+func TestFormatsWithAWatchOpenWhole(t *testing.T) {
+	for file, leftAt := range map[string]time.Time{
+		"with_watch.snapshot":      {},
+		"with_left_watch.snapshot": time.UnixMilli(1800000060000),
+	} {
+		web := map[string]string{"role": "web"}
+		want := Recovered{
+			Node: "n0", Watch: 117964800000012345, LeftWatch: true, LeftAt: leftAt, Left: true, Clock: 7,
+			Alive:  []JoinTarget{{"n0", snapAddr(1)}, {"n1", snapAddr(2)}},
+			Failed: []JoinTarget{{"n4", snapAddr(5)}, {"n2", snapAddr(3)}},
+			Gone:   []JoinTarget{{"n3", snapAddr(4)}},
+			About: map[string]About{
+				"n1": {Tags: web}, "n2": {Tags: web, Since: 1800000010}, "n3": {Tags: web, Since: 1800000020},
+				"n4": {Tags: web, Since: 1800000030, IsPrivate: true},
+			},
+			Drains: map[string]string{"drain_http": "disk"},
 		}
 		content, err := os.ReadFile("testdata/" + file)
 		testutil.Require(t, err)

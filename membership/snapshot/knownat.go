@@ -28,10 +28,7 @@ func (s *State) recordKnownAt(dst []byte, unixMs uint64) []byte {
 	if unixMs == s.knownAt.unixMs {
 		return dst
 	}
-	s.knownAt = knownAt{}
-	if unixMs != 0 {
-		s.knownAt = knownAt{unixMs: unixMs, clock: s.clock}
-	}
+	s.setKnownAt(unixMs, s.clock)
 	return appendKnownAt(dst, s.knownAt)
 }
 
@@ -43,9 +40,16 @@ func (s *State) applyKnownAt(rest []byte, intact bool) (reason string) {
 	if !isTime || !isClock || !intact {
 		return numberReason(isTime && isClock)
 	}
-	s.knownAt = knownAt{}
+	s.setKnownAt(unixMs, clock)
+	return ""
+}
+
+func (s *State) setKnownAt(unixMs, clock uint64) {
 	if unixMs != 0 {
 		s.knownAt = knownAt{unixMs: unixMs, clock: clock}
+		return
 	}
-	return ""
+	s.knownAt = knownAt{}
+	// A peer was met. If a compacted file already has it as alive, no other line shows that.
+	s.leftWatch = false
 }
