@@ -117,3 +117,34 @@ func TestRefutedPruneIsCompletedInEitherOrder(t *testing.T) {
 		testutil.Want(t, name, p.Table.Member("m1") != nil, tt.isKept)
 	}
 }
+
+func TestOvertakenPruneIsRelayedOnce(t *testing.T) {
+	for name, tt := range map[string]struct {
+		joins       []uint64 // before the prune, which has the time 5
+		after       time.Duration
+		isHashiCorp bool
+		want        int
+	}{
+		"overtaken":                     {joins: []uint64{3, 6}, want: 1},
+		"overtaken twice":               {joins: []uint64{3, 4, 6}, want: 1},
+		"in order":                      {joins: []uint64{3}, want: 1},
+		"of a former run":               {joins: []uint64{6, 7}},
+		"of a host that has come back":  {joins: []uint64{6}},
+		"of a seed, which never joined": {joins: []uint64{6}, after: time.Minute, want: 1},
+		"as HashiCorp Serf":             {joins: []uint64{3, 6}, isHashiCorp: true},
+	} {
+		p := parttest.New(3, func(c *env.Settings) { c.HashiCorp = tt.isHashiCorp })
+		p.Wait(tt.after)
+		for _, ltime := range tt.joins {
+			p.Table.OnJoinIntent(p.At(), ltime, "m1")
+		}
+		relays := 0
+		for i := range uint64(4) {
+			if relay, _ := p.Table.OnLeaveIntent(p.At(), 5, "m1", true); relay {
+				relays++
+			}
+			p.Table.OnJoinIntent(p.At(), 10+i, "m1")
+		}
+		testutil.Want(t, name, relays, tt.want)
+	}
+}

@@ -28,6 +28,7 @@ func TestPushPullMergeVectors(t *testing.T) {
 
 func startSteps(local string) func(*testing.T, *membertest.Op, *membertest.Result) {
 	m := newFixture(local)
+	m.table.cfg.HashiCorp = true // see TestOvertakenPruneIsRelayedOnce
 	return func(t *testing.T, op *membertest.Op, want *membertest.Result) {
 		relay := m.do(t, op)
 		m.table.firePrunes(0, func(string) bool { return false })
