@@ -26,6 +26,8 @@ type remembered struct {
 	isPrivate bool
 	// isOwn reports that the local snapshot had it at the start.
 	isOwn bool
+	// wasPrivate reports that the local snapshot had it as private at the start.
+	wasPrivate bool
 	// isRecorded reports that the snapshot has since, or is about to get it.
 	isRecorded bool
 	// isRecordedPrivate is what the snapshot has for isPrivate. If the snapshot lacked that, a pruned
