@@ -25,6 +25,13 @@ func pruneWorld(t *testing.T, seed uint64, hosts int, odd swim.Variant) *World {
 	return w
 }
 
+// favour delays the packets from a host to all but the given ones. If one of these is among the
+// first receivers of its prune, the refutation overtakes the prune everywhere.
+func favour(w *World, from int, hosts ...int) {
+	w.RemoveRules()
+	w.AddRule(&Rule{From: []int{from}, To: w.Others(hosts), Delay: 300 * time.Millisecond})
+}
+
 // A running member refutes its prune, so two intents spread. No member may gossip either twice.
 func TestPruneOfARunningMemberCostsBoundedGossip(t *testing.T) {
 	const hosts = 20
@@ -34,7 +41,9 @@ func TestPruneOfARunningMemberCostsBoundedGossip(t *testing.T) {
 		w, most := pruneWorld(t, 1, hosts, odd), 0.0
 		for pruned := range hosts {
 			most = max(most, copies(w, func() {
-				testutil.Require(t, w.ForceLeave((pruned+2)%hosts, pruned, true))
+				operator := (pruned + 2) % hosts
+				favour(w, operator, pruned)
+				testutil.Require(t, w.ForceLeave(operator, pruned, true))
 				w.Run(8 * time.Second)
 			}))
 			testutil.Want(t, fmt.Sprint(name, ": gossip after prune ", pruned), copies(w, func() {}), 0)
@@ -57,6 +66,7 @@ func TestHostsThatStopAfterTheirPruneNeverFail(t *testing.T) {
 				t.Errorf("seed %d: host %d reports %s as failed", seed, host, e.Notice.Member.Name)
 			}
 		}
+		favour(w, hosts-1, 0, 1, 2, 3)
 		for i := range pruned {
 			testutil.Require(t, w.ForceLeave(hosts-1, i, true))
 		}
