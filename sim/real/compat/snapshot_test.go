@@ -42,7 +42,7 @@ func TestOlderProgramsStartWithTheSnapshot(t *testing.T) {
 			testutil.Require(t, err)
 			content, err := os.ReadFile(path)
 			testutil.Require(t, err)
-			for _, line := range []string{"# about: ", "# left: ", "# known-at: ", "# watch: ", "# drains: "} {
+			for _, line := range []string{"# about: ", "# left: ", "# known-at: ", "# watch: ", "# left-watch: ", "# drains: "} {
 				testutil.Want(t, "the snapshot has "+line, strings.Contains(string(content), line), true)
 			}
 
@@ -60,6 +60,53 @@ func TestOlderProgramsStartWithTheSnapshot(t *testing.T) {
 				testutil.Require(t, err)
 				testutil.Require(t, seed.AwaitMembers(t.Context(), 1, process.Timeout))
 			}
+		})
+	}
+}
+
+// The agents go through a rolling restart, a power cut and a joint restart.
+func TestDeadMemberStaysFailedInAMixedCluster(t *testing.T) {
+	t.Parallel()
+	for name, programs := range map[string][2]string{
+		"last release first": {released, process.Ours}, "last release second": {process.Ours, released},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := process.NewCluster(t)
+			for i := range 5 {
+				c.Add(programs[i%2], "-snapshot="+t.TempDir()+"/snapshot", "-rejoin")
+			}
+			c.Join(c.Agents...)
+			c.AwaitAgreement()
+			c.Agents[4].Kill()
+			agents := c.Running()
+			awaitFailure := func() {
+				c.AwaitAgreement()
+				for _, a := range agents {
+					awaitRemembered(t, a, "n5 failed")
+				}
+			}
+			awaitFailure()
+			for _, a := range agents {
+				_, err := a.Stop(syscall.SIGINT, process.Timeout)
+				testutil.Require(t, err)
+				c.Join(a)
+				awaitFailure()
+			}
+
+			c.Stop() // a power cut
+			c.Join(agents...)
+			awaitFailure()
+
+			for _, a := range agents {
+				testutil.Require(t, a.Signal(syscall.SIGINT))
+			}
+			for _, a := range agents {
+				_, err := a.Wait(process.Timeout)
+				testutil.Require(t, err)
+			}
+			c.Join(agents...)
+			awaitFailure()
 		})
 	}
 }
