@@ -64,8 +64,8 @@ func TestLinesOfOtherProgramsOverrideTheLeftWatch(t *testing.T) {
 	}
 }
 
-// A power cut can end the file at any byte. A leave must never count before the records that precede
-// it, because the victim of an earlier power cut would then count as running.
+// A power cut can end the file at any byte. A leave must never count before the records that
+// precede it, because the victim of an earlier power cut would then count as running.
 func TestTruncatedLeaveIsACrashOrALeave(t *testing.T) {
 	_, file := writeAll(true, aliveRecord("victim", 2), Record{Kind: RecordWatch, Hash: 9},
 		failedRecord("victim", 2), Record{Kind: RecordLeave, LTime: 50})

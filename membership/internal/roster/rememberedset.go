@@ -18,8 +18,8 @@ type remembered struct {
 	ltime  uint64           // of the last intent
 	// hasTags is false for a member from a snapshot without tags.
 	hasTags bool
-	// isPresumed reports that no member is known to have seen it fail: a snapshot had no time of its
-	// departure, or it was a suspect or unconfirmed at a peer.
+	// isPresumed reports that no member is known to have seen it fail: a snapshot had no time of
+	// its departure, or it was a suspect or unconfirmed at a peer.
 	isPresumed bool
 	// isPrivate reports that the cluster does not list it, but may only have forgotten it. It is
 	// still contacted, and blocks a change of the keys.
@@ -30,8 +30,8 @@ type remembered struct {
 	wasPrivate bool
 	// isRecorded reports that the snapshot has since, or is about to get it.
 	isRecorded bool
-	// isRecordedPrivate is what the snapshot has for isPrivate. If the snapshot lacked that, a pruned
-	// member would return to all hosts after the next power cut.
+	// isRecordedPrivate is what the snapshot has for isPrivate. If the snapshot lacked that, a
+	// pruned member would return to all hosts after the next power cut.
 	isRecordedPrivate bool
 	// hasExpiredWhileDown reports that it is private only because of the time between two runs. The
 	// wall clock may be wrong about that, so peers get the member and decide: see Memory.adopt.
