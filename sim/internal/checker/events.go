@@ -256,7 +256,11 @@ func (c *ExactlyOnceEvents) accounted() error {
 	for sender, lost := range c.lost {
 		missing := 0
 		for _, event := range c.order {
-			if s := c.sent[event]; s.host == sender.host && s.run == sender.run && s.at >= c.calm && !s.arrived && len(c.versions[s.name]) < 2 {
+			s := c.sent[event]
+			isFromRun := s.host == sender.host && s.run == sender.run && s.at >= c.calm
+			// Peers reject an event with a forged Lamport time, so its sender cannot count it as unsent.
+			mayBeLost := s.forged || len(c.versions[s.name]) > 1
+			if isFromRun && !s.arrived && !mayBeLost {
 				missing++
 			}
 		}
