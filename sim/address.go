@@ -1,21 +1,23 @@
 package sim
 
 import (
+	"fmt"
 	"net/netip"
 	"time"
 
 	"serf/membership"
 )
 
-// The address of a host is in 10.0.0.0/8. The lowest indexBits are its index, the others its lease.
+// The address of a host is in 10.0.0.0/8. The lowest addrSlotBits are its slot, the others its
+// lease. The slot is the index of the host, until SwapAddrs changes it.
 const (
-	indexBits = 17
-	leaseMax  = 1<<(24-indexBits) - 1
+	addrSlotBits = 17
+	leaseMax     = 1<<(24-addrSlotBits) - 1
 )
 
 // addr returns the present address of the host.
 func (h *host) addr() netip.AddrPort {
-	n := uint32(10)<<24 | uint32(h.lease)<<indexBits | uint32(h.index)
+	n := uint32(10)<<24 | uint32(h.lease)<<addrSlotBits | uint32(h.slot)
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}), gossipPort)
 }
 
@@ -27,11 +29,32 @@ func (w *World) hostAt(a netip.AddrPort) int {
 	}
 	ip := a.Addr().As4()
 	n := int(ip[1])<<16 | int(ip[2])<<8 | int(ip[3])
-	i, lease := n&(1<<indexBits-1), uint8(n>>indexBits)
-	if ip[0] == 10 && i < len(w.hosts) && (lease == w.leases[i] || w.options.keepsAddrs) {
-		return i
+	slot, lease := n&(1<<addrSlotBits-1), uint8(n>>addrSlotBits)
+	if ip[0] != 10 || slot >= len(w.hosts) || (lease != w.leases[slot] && !w.options.keepsAddrs) {
+		return -1
 	}
-	return -1
+	if owner, isSwapped := w.owners[slot]; isSwapped {
+		return owner
+	}
+	return slot
+}
+
+// SwapAddrs exchanges the addresses of two hosts, as DHCP may do after a power cut. It returns an
+// error if one of them is up.
+func (w *World) SwapAddrs(i, k int) error {
+	a, b := &w.hosts[i], &w.hosts[k]
+	if a.up || b.up {
+		return fmt.Errorf("sim: %s or %s is up", a.name, b.name)
+	}
+	a.slot, b.slot = b.slot, a.slot
+	a.lease, b.lease = b.lease, a.lease
+	if w.owners == nil {
+		w.owners = make(map[int]int)
+	}
+	w.owners[int(a.slot)] = i
+	w.owners[int(b.slot)] = k
+	w.see(Sight{Kind: SawSwap, Host: i, Life: a.lives, Member: k})
+	return nil
 }
 
 const (
@@ -49,7 +72,7 @@ func (w *World) Move(i int) {
 	if w.leases == nil {
 		w.leases = make(map[int]uint8)
 	}
-	w.leases[i] = h.lease
+	w.leases[int(h.slot)] = h.lease
 	h.later(w.clock.now+int64(addrNoticeTime), h.announceAddr)
 }
 

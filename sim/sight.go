@@ -65,6 +65,8 @@ const (
 	SawWrite = checker.SawWrite
 	// SawValues: the host's shared values have changed to Values, or it has read them from its disk.
 	SawValues = checker.SawValues
+	// SawSwap: the host and that of Member, which are down, have exchanged their addresses.
+	SawSwap = checker.SawSwap
 )
 
 // Known is the state of a member in a failure detector: whether it is There, its Status and its
@@ -128,6 +130,8 @@ func (s *Sight) String() string {
 		return head + fmt.Sprintf("steps its clock by %v", s.Step)
 	case SawReset:
 		return head + fmt.Sprintf("will boot with its clock moved by %v", s.Step)
+	case SawSwap:
+		return head + fmt.Sprintf("exchanges its address with n%05d", s.Member)
 	case SawWrite:
 		return head + fmt.Sprintf("changes %d values at stamp %d", len(s.Texts), s.Values.Latest())
 	case SawValues:

@@ -6,6 +6,8 @@ import "serf/membership"
 type Startup struct {
 	// Snapshot enables a snapshot on the host's disk.
 	Snapshot bool
+	// Rejoin keeps the members in the snapshot after a graceful leave, as rejoin_after_leave does.
+	Rejoin bool
 	// RetryJoin makes Options.Seeds the join addresses of the agent.
 	RetryJoin bool
 	// Replay requests the user events from before the start.

@@ -29,8 +29,9 @@ import (
 // promised times. Only two things may take longer: whether a stopped member has failed or left, and
 // the health score, an agent's rating of its ability to probe.
 //
-// Some trials also write shared values all the time: see trial_values.go. Some go on with restarts,
-// prunes and power cuts: see trial_turnover.go.
+// Some trials also write shared values all the time: see trial_values.go. Some choose
+// rejoin_after_leave for each host, too, and go on with restarts, prunes and power cuts: see
+// trial_turnover.go.
 type Trial struct {
 	Seed    uint64
 	Hosts   int
@@ -138,6 +139,9 @@ func DrawTrial(seed uint64, hosts int) Trial {
 	t.hardships = drawHardships(seed, t.Hosts, t.Faults)
 	t.tolerant = rand.New(rand.NewPCG(seed, randomStream("tolerant"))).IntN(5) == 0
 	t.turnover = drawTurnover(seed, t.Hosts)
+	if t.turnover {
+		drawRejoins(seed, t.Startups)
+	}
 	t.Skew = max(0, drawTime(rng, -time.Hour, time.Hour)) // zero in half of the trials
 	t.Network.LatencyTail = max(0, drawTime(rng, -20*time.Millisecond, 20*time.Millisecond))
 	t.Network.Refuse = max(0, rng.Float64()*0.6-0.3)
@@ -209,8 +213,11 @@ func startupText(startups []sim.Startup) string {
 		}
 		return hosts
 	}
-	return fmt.Sprintf("snapshot %v, retry_join %v, replay %v", with(func(s sim.Startup) bool { return s.Snapshot }),
-		with(func(s sim.Startup) bool { return s.RetryJoin }), with(func(s sim.Startup) bool { return s.Replay }))
+	return fmt.Sprintf("snapshot %v, retry_join %v, replay %v, rejoin %v",
+		with(func(s sim.Startup) bool { return s.Snapshot }),
+		with(func(s sim.Startup) bool { return s.RetryJoin }),
+		with(func(s sim.Startup) bool { return s.Replay }),
+		with(func(s sim.Startup) bool { return s.Rejoin }))
 }
 
 // Timeline lists the faults, one per line, with the numbers that Select takes.

@@ -9,6 +9,7 @@ import (
 // tally counts the situations that the invariants about departures and values need.
 type tally struct {
 	running int
+	leaving int // hosts that have left since the last start
 	seen    map[string]int
 }
 
@@ -18,6 +19,7 @@ func (c *tally) See(s *sim.Sight) error {
 	switch s.Kind {
 	case sim.SawStart:
 		c.running++
+		c.leaving = 0
 		if s.Recovered {
 			c.seen["start with a snapshot"]++
 		} else if s.Life > 1 {
@@ -28,6 +30,13 @@ func (c *tally) See(s *sim.Sight) error {
 		if c.running == 0 {
 			c.seen["power cut"]++
 		}
+		if c.running == 0 && c.leaving > 2 {
+			c.seen["joint leave"]++
+		}
+	case sim.SawLeave:
+		c.leaving++
+	case sim.SawSwap:
+		c.seen["exchange of addresses"]++
 	case sim.SawForce:
 		if s.Prune {
 			c.seen["prune"]++
@@ -45,7 +54,7 @@ func (c *tally) See(s *sim.Sight) error {
 
 func TestTrialsRestartHostsAndWriteValues(t *testing.T) {
 	seen := make(map[string]int)
-	const situations = 7
+	const situations = 9
 	for seed := uint64(1); seed < 200 && len(seen) < situations; seed++ {
 		trial := DrawTrial(seed, 4)
 		if !trial.turnover || !trial.hardships.values {

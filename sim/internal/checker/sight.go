@@ -38,6 +38,7 @@ const (
 	SawReset
 	SawWrite
 	SawValues
+	SawSwap
 )
 
 // Sight is what a checker needs to know of a sim.Sight.
