@@ -93,6 +93,16 @@ func (m *Members) SetTags(i int, tags map[string]string) []byte {
 	return m.seal(alive(*s))
 }
 
+// Leave returns the packet in which stand-in i announces that it has left.
+func (m *Members) Leave(i int) []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := &m.state.Members[i]
+	s.Status = swim.Left
+	name := []byte(s.Info.Name)
+	return m.seal(swim.AppendDead(nil, &swim.DeadMessage{Incarnation: s.Incarnation, Node: name, From: name}))
+}
+
 func alive(s swim.MemberState) []byte {
 	return swim.AppendAlive(nil, &swim.AliveMessage{
 		Incarnation: s.Incarnation, Node: []byte(s.Info.Name), Addr: s.Info.Addr, Meta: s.Info.Meta, Versions: s.Info.Versions[:],
