@@ -47,8 +47,8 @@ func TestHostsOfATrialHaveTheirOwnSettings(t *testing.T) {
 			shared++
 		}
 	}
-	if len(drawn) != 8 || mixed < 25 || shared < 5 || shared > 45 {
-		t.Errorf("%d of 8 combinations; of 50 trials, %d have several and %d share memory", len(drawn), mixed, shared)
+	if len(drawn) != 16 || mixed < 25 || shared < 5 || shared > 45 {
+		t.Errorf("%d of 16 combinations; of 50 trials, %d have several and %d share memory", len(drawn), mixed, shared)
 	}
 }
 

@@ -18,12 +18,17 @@ type noFalseFailure struct {
 	lag       time.Duration         // verdicts on an earlier fault may arrive for this long
 	down      map[int]bool          // by host
 	until     map[int]time.Duration // by host: the end of its last fault
+	swapped   map[int]bool          // by host: its next start is at another address
 }
+
+// movePauses is the time in which members accept the new address of a host, in tolerated pauses. The
+// old address must fail first.
+const movePauses = 30
 
 func newNoFalseFailure(cfg swim.Config) *noFalseFailure {
 	return &noFalseFailure{
 		tolerated: cmp.Or(cfg.ToleratedPause, time.Duration(cfg.SuspicionMult)*cfg.ProbeInterval), lag: 5 * cfg.ProbeInterval,
-		down: make(map[int]bool), until: make(map[int]time.Duration),
+		down: make(map[int]bool), until: make(map[int]time.Duration), swapped: make(map[int]bool),
 	}
 }
 
@@ -37,6 +42,13 @@ func (c *noFalseFailure) See(s *Sight) error {
 		c.down[s.Host] = true
 	case SawStart:
 		c.down[s.Host], c.until[s.Host] = false, s.At
+		if c.swapped[s.Host] {
+			c.until[s.Host] += movePauses * c.tolerated
+			delete(c.swapped, s.Host)
+		}
+	case SawSwap:
+		c.swapped[s.Host] = true
+		c.swapped[s.Member] = true
 	case SawFault:
 		c.noteFault(s.At, s.Fault)
 	case SawStatus:
@@ -55,8 +67,8 @@ func (c *noFalseFailure) noteFault(at time.Duration, f *Fault) {
 		if lasts <= c.tolerated {
 			return
 		}
-	case FaultMove: // the old address must fail before members accept the new one
-		lasts += 30 * c.tolerated
+	case FaultMove:
+		lasts += movePauses * c.tolerated
 	case FaultPath:
 		return
 	}
