@@ -79,3 +79,9 @@ func TestForceLeaveWarnsIfTheAgentHasNotJoined(t *testing.T) {
 		t.Errorf("got status %d, %q and %q, want only a warning", status, out, errs)
 	}
 }
+
+func TestRTTPromisesNoCoordinateForADeadMember(t *testing.T) {
+	_, errs, status := runOn(withAbsent(t), true, "rtt", "web2", "n1")
+	testutil.Want(t, "status", status, 1)
+	testutil.Want(t, "hint", errs, "hint: \"web2\" is listed as failed, and has no coordinate until it returns\n")
+}
