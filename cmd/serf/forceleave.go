@@ -2,8 +2,11 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/urfave/cli/v2"
 
@@ -17,8 +20,9 @@ func (p *program) forceLeaveCommand() *cli.Command {
 		Usage:     "Force a failed member into the \"left\" state",
 		UsageText: "serf force-leave [options] name",
 		Description: "Mark a failed member as left, so that the cluster stops trying to " +
-			"reconnect to it. If the member is still alive, it rejoins automatically.\n\n" +
-			"Example: serf force-leave -prune web3",
+			"reconnect to it. If the member is still alive, it rejoins automatically. " +
+			"With -prune, you can give several names.\n\n" +
+			"Example: serf force-leave -prune web3 web4",
 		Flags: clientFlags(
 			boolFlag("prune", "Also remove the member from all member lists immediately."),
 			formatFlag(),
@@ -30,46 +34,92 @@ func (p *program) forceLeaveCommand() *cli.Command {
 // forceLeave prints nothing after a success, like HashiCorp Serf. The exception is a warning that
 // the agent has not joined, because the command may then have had no effect.
 func (p *program) forceLeave(c *cli.Context) error {
-	if c.NArg() != 1 {
-		return usageFailure("A node name must be specified to force leave.")
+	names, err := p.namesToForce(c)
+	if err != nil {
+		return err
 	}
 	client, err := p.open(c)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	node, prune := c.Args().First(), c.Bool("prune")
-	before, known, err := memberNamed(c, client, node)
+	before, err := membersNamed(c, client, names...)
 	if err != nil {
 		return failure("Error force leaving: %v", err)
 	}
+	isUnlisted := func(name string) bool {
+		m, known := before[name]
+		return !known || m.Private // all members are private before the first join
+	}
 	var stats map[string]map[string]string
-	if !known || before.Private { // all members are private before the first join
+	if slices.ContainsFunc(names, isUnlisted) {
 		stats, _ = client.Stats(c.Context) // the command works without them
 	}
-	if err := client.ForceLeave(c.Context, node, prune); err != nil {
-		return failure("Error force leaving: %v", err)
+	if err := p.forceMembers(c, client, names); err != nil {
+		return err
 	}
 	if isJoining(stats) {
 		fmt.Fprintln(p.stderr, "warning: this agent has not joined, so the command may not have reached "+
 			"any other member; if other members are running, rerun it on one of them")
 	}
-	if prune && before.Status == "alive" {
-		// Scripts that shrink a cluster prune a member first and stop it afterwards.
-		p.warn(fmt.Sprintf("%q was alive and will remain a member if its agent is still running; "+
-			"stop the agent within two minutes, or run this command again once it has stopped", node))
-	} else if known {
-		p.hint(forceLeaveHint(node, before, prune))
-	} else if !wasMissing(c, client, stats) {
-		// It may have failed before this agent joined, and "serf keys" may have named it.
-		p.warn(unknownNameWarning(node, stats, "the command takes effect only on members and server lists that have this name"))
+	prune := c.Bool("prune")
+	mayHaveBeenMissing := sync.OnceValue(func() bool { return wasMissing(c, client, stats) })
+	for _, name := range names {
+		switch m, known := before[name]; {
+		case prune && m.Status == "alive":
+			// Scripts that shrink a cluster prune a member first and stop it afterwards.
+			p.warn(fmt.Sprintf("%q was alive and will remain a member if its agent is still running; "+
+				"stop the agent within two minutes, or run this command again once it has stopped", name))
+		case known:
+			p.hint(forceLeaveHint(name, m, prune))
+		case !mayHaveBeenMissing():
+			// It may have failed before this agent joined, and "serf keys" may have named it.
+			p.warn(unknownNameWarning(name, stats, "the command takes effect only on members and server lists that have this name"))
+		}
 	}
 	if c.String("format") == "text" {
 		return nil
 	}
-	return writeJSON(p.stdout, map[string]any{
-		"node": node, "prune": prune, "known": known, "status_before": before.Status,
-	})
+	return p.printForced(names, before, prune)
+}
+
+// namesToForce returns the arguments without repetitions.
+func (p *program) namesToForce(c *cli.Context) ([]string, error) {
+	names := c.Args().Slice()
+	// In "-prune web3 -rpc-addr=staging:7373", the flag is not parsed. Taking it for a name would
+	// remove web3 from the wrong cluster.
+	looksLikeFlag := func(name string) bool { return strings.HasPrefix(name, "-") }
+	mayHaveFlag := slices.ContainsFunc(names, looksLikeFlag) && !slices.Contains(p.args, "--")
+	if len(names) == 0 || (len(names) > 1 && (!c.Bool("prune") || mayHaveFlag)) {
+		if len(names) > 1 && !mayHaveFlag {
+			p.hint("add -prune to remove several members with one command")
+		}
+		return nil, usageFailure("A node name must be specified to force leave.")
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names))), nil
+}
+
+// forceMembers sends the requests. There are several names only with -prune.
+func (p *program) forceMembers(c *cli.Context, client *rpc.Client, names []string) error {
+	if len(names) > 1 {
+		return p.pruneMembers(c, client, names, io.Discard)
+	}
+	if err := client.ForceLeave(c.Context, names[0], c.Bool("prune")); err != nil {
+		return failure("Error force leaving: %v", err)
+	}
+	return nil
+}
+
+// printForced prints an object for each name, so that a script reads any number of them alike.
+func (p *program) printForced(names []string, before map[string]rpc.Member, prune bool) error {
+	for _, name := range names {
+		m, known := before[name]
+		result := map[string]any{"node": name, "prune": prune, "known": known, "status_before": m.Status}
+		if err := writeJSON(p.stdout, result); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isJoining reports whether the agent with these stats is known to wait for its first join.
@@ -108,17 +158,25 @@ func memberNamed(c *cli.Context, client *rpc.Client, name string) (m rpc.Member,
 	return m, known, err
 }
 
+// filteredNamesMax is the number of names above which the whole member list is cheaper than an
+// expression with all of them.
+const filteredNamesMax = 100
+
 // membersNamed returns, by name, at least those members of the agent that have one of the names.
 func membersNamed(c *cli.Context, client *rpc.Client, names ...string) (map[string]rpc.Member, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	expressions := make([]string, len(names))
-	for i, name := range names {
-		expressions[i] = expressionFor(name)
+	selection := rpc.Selection{Private: true}
+	if len(names) <= filteredNamesMax {
+		expressions := make([]string, len(names))
+		for i, name := range names {
+			expressions[i] = expressionFor(name)
+		}
+		// The agent puts ^ and $ only around the whole expression.
+		selection.Name = strings.Join(expressions, "$|^")
 	}
-	// The agent puts ^ and $ only around the whole expression.
-	list, err := client.Known(c.Context, rpc.Selection{Name: strings.Join(expressions, "$|^"), Private: true})
+	list, err := client.Known(c.Context, selection)
 	members := make(map[string]rpc.Member, len(list))
 	for _, m := range list {
 		members[m.Name] = m

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"slices"
@@ -26,9 +27,9 @@ const pruneBatchMax = 32
 // job is stopped 5 s before its next run, and a hung agent must not make the two overlap.
 const pruneStopTimeout = 3 * time.Second
 
-// pruneMembers removes members and prints their names. Each removal waits until the agent has
-// gossiped it, so the command never gets ahead of the cluster.
-func (p *program) pruneMembers(c *cli.Context, first *rpc.Client, names []string) error {
+// pruneMembers removes members and prints their names to out. Each removal waits until the agent
+// has gossiped it, so the command never gets ahead of the cluster.
+func (p *program) pruneMembers(c *cli.Context, first *rpc.Client, names []string, out io.Writer) error {
 	// An agent runs the removals of one connection one after another.
 	clients := []*rpc.Client{first}
 	options, err := p.rpcOptions(c)
@@ -56,7 +57,7 @@ func (p *program) pruneMembers(c *cli.Context, first *rpc.Client, names []string
 			return failure("Not all members were pruned: stopped with %d to go; run the command again", len(names))
 		}
 		batch := names[:min(len(names), len(clients))]
-		failed, err := p.pruneBatch(ctx, clients, batch)
+		failed, err := pruneBatch(ctx, clients, batch, out)
 		names = slices.Concat(failed, names[len(batch):])
 		// A smaller batch may not have reached all members that failed earlier.
 		unconfirmed = len(failed) + max(unconfirmed-len(batch), 0)
@@ -88,14 +89,14 @@ func endAfterSignal(parent context.Context, delay time.Duration) (context.Contex
 // Another run would not find them, and would succeed.
 func (p *program) hintAboutUnconfirmed(names []string) {
 	if len(names) > 0 {
-		p.hint("run serf force-leave -prune NAME for each of these members, which other agents may still list: " +
+		p.hint("run serf force-leave -prune with the names of these members, which other agents may still list: " +
 			printable(strings.Join(names, ", ")))
 	}
 }
 
 // pruneBatch removes members concurrently, each through its own client, and prints their names. It
 // returns the members whose removal has failed, and the error of the first.
-func (p *program) pruneBatch(ctx context.Context, clients []*rpc.Client, names []string) (failed []string, err error) {
+func pruneBatch(ctx context.Context, clients []*rpc.Client, names []string, out io.Writer) (failed []string, err error) {
 	errs := make([]error, len(names))
 	var removals sync.WaitGroup
 	for i, name := range names {
@@ -106,7 +107,7 @@ func (p *program) pruneBatch(ctx context.Context, clients []*rpc.Client, names [
 		if errs[i] != nil {
 			failed = append(failed, name)
 		} else {
-			fmt.Fprintln(p.stdout, printable(name))
+			fmt.Fprintln(out, printable(name))
 		}
 	}
 	return failed, cmp.Or(errs...)
