@@ -251,10 +251,18 @@ func TestRunCountsHostsThatStayDownAfterAPowerCut(t *testing.T) {
 	} {
 		r := w.serf(back[0], "run", flags+" sh true")
 		var named []string
-		for _, match := range regexp.MustCompile(`(?m)^hint: (\w+) has been absent since`).FindAllStringSubmatch(r.Stderr, -1) {
-			named = append(named, match[1])
+		if match := regexp.MustCompile(`(?m)^hint: (.+) (has|have) been absent since`).FindStringSubmatch(r.Stderr); match != nil {
+			named = strings.Split(match[1], ", ")
 		}
 		testutil.Want(t, flags+": absent members", strings.Join(named, " "), want)
 		testutil.Want(t, flags+": fails", r.Status != 0, want != "")
 	}
+
+	// One printed command clears the lists of all hosts.
+	remove := regexp.MustCompile(`(?m)serf force-leave (.*)$`).FindAllStringSubmatch(w.serf(back[0], "run", "-all sh true").Stderr, -1)
+	if len(remove) != 1 {
+		t.Fatalf("the hints have the commands %q, want one", remove)
+	}
+	back[0].MustRun(t, "force-leave", strings.Fields(remove[0][1])...)
+	w.await("a run on another host succeeds", func() bool { return w.serf(back[1], "run", "-all sh true").Status == 0 })
 }

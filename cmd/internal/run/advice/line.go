@@ -62,15 +62,12 @@ const namesMax = 10
 
 func listNames(names []string) string { return display.First(names, namesMax, ", ") }
 
-// forEach returns a hint for each of the first members, because its command takes only one name.
-func forEach(names []string, hint func(name string) Line) (all []Line) {
-	for _, name := range names[:min(len(names), namesMax)] {
-		all = append(all, hint(name))
+// oneOrSeveral returns the wording that fits the number of names.
+func oneOrSeveral(names []string, one, several string) string {
+	if len(names) == 1 {
+		return one
 	}
-	if len(names) > namesMax {
-		all = append(all, linef("do the same for %s", listNames(names[namesMax:])))
-	}
-	return all
+	return several
 }
 
 // Flag is a flag of a command line. Its name has no dash.
@@ -102,12 +99,15 @@ func (c Command) flags(flags ...Flag) Command {
 	return c.option(words...)
 }
 
-// argument adds an argument, which must not be taken for a flag.
-func (c Command) argument(text string) Command {
-	if strings.HasPrefix(text, "-") {
+// argument adds the last arguments, which must not be taken for flags.
+func (c Command) argument(texts ...string) Command {
+	if slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(text, "-") }) {
 		c = c.option("--")
 	}
-	return c.option(journal.ShellWord(text))
+	for _, text := range texts {
+		c = c.option(journal.ShellWord(text))
+	}
+	return c
 }
 
 func (c Command) String() string { return strings.Join(c.words, " ") }

@@ -52,8 +52,23 @@ func TestManyMembersGetFewHints(t *testing.T) {
 		r.Results = append(r.Results, runcmd.Result{Member: fmt.Sprintf("n%04d", i), Outcome: wire.Unreachable, Cause: wire.Cause{MemberFailed: true}})
 	}
 	hints := r.prune()
-	testutil.Want(t, "the number of hints", len(hints), namesMax+1)
-	testutil.Want(t, "the last one counts the others", strings.HasSuffix(hints[namesMax].String(), "n0019 and 4980 more"), true)
+	testutil.Want(t, "the number of hints", len(hints), 2)
+	testutil.Want(t, "the command has the first names", strings.HasSuffix(hints[0].String(), " n0098 n0099"), true)
+	testutil.Want(t, "the last one counts all", strings.Contains(hints[1].String(), "first 100 of 5000"), true)
+}
+
+func TestOneCommandPrunesAllFailedMembers(t *testing.T) {
+	var r Run
+	r.AbsentSince = map[string]string{"a b": "2027-01-02 10:00:00 UTC", "c": "2027-01-01 11:00:00 UTC"}
+	for _, name := range []string{"a b", "-x", "c"} {
+		r.Results = append(r.Results, runcmd.Result{Member: name, Outcome: wire.Unreachable, Cause: wire.Cause{MemberFailed: true}})
+	}
+	const absent = "a b, c have been absent since 2027-01-02 10:00:00 UTC or earlier; the member list shows them only with -remembered"
+	testutil.WantList(t, "for all members", texts(r.Hints()), absent,
+		"add -status=alive, or remove the failed members with serf force-leave -prune -- -x 'a b' c")
+	r.HasNodes = true
+	testutil.WantList(t, "for named members", texts(r.Hints()), absent,
+		"if a b, c are gone for good, run serf force-leave -prune 'a b' c")
 }
 
 // With a purpose that has a story already, a new command would need none.

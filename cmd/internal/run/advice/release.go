@@ -24,16 +24,6 @@ type Call struct {
 	AbsentSince map[string]string
 }
 
-// absences explains the remembered ones among the named members, which "serf members" does not show.
-func (c Call) absences(names []string) (all []Line) {
-	for _, name := range names[:min(len(names), namesMax)] {
-		if since := c.AbsentSince[name]; since != "" {
-			all = append(all, linef("%s has been absent since %s; the member list shows it only with -remembered", name, since))
-		}
-	}
-	return all
-}
-
 // command returns the start of a command line for the same agent.
 func (c Call) command(purpose Purpose, subcommand string) Command {
 	return c.local(purpose, subcommand).flags(c.Connection...)

@@ -92,13 +92,7 @@ func (r Release) prune() []Line {
 	names := members(r.Results, func(r runcmd.Result) bool {
 		return r.Outcome == wire.Unreachable && (hasFailed(r) || hasLeft(r))
 	})
-	return append(r.absences(names), forEach(names, func(name string) Line {
-		return linef("if %s is gone for good, run %s", name, r.pruneCommand(PruneServer, name))
-	})...)
-}
-
-func (c Call) pruneCommand(purpose Purpose, member string) Command {
-	return c.command(purpose, "force-leave").option("-prune").argument(member)
+	return r.pruneHints(PruneServer, names, ifGoneForGood(names))
 }
 
 // unwritable does not suggest maintenance, because a host with a full disk cannot store that tag.
@@ -137,9 +131,10 @@ func (r Release) silentBalancers() []Line {
 		return nil
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(append(names, r.AbsentBalancers...))))
-	return append(r.absences(names), forEach(names, func(name string) Line {
-		return linef(step+"; if that host is gone for good, run %s", name, r.pruneCommand(PruneBalancer, name))
-	})...)
+	return r.pruneHints(PruneBalancer, names, func(remove Command) Line {
+		hosts := oneOrSeveral(names, "that host is", "those hosts are")
+		return linef(step+"; if %s gone for good, run %s", listNames(names), hosts, remove)
+	})
 }
 
 // balancers is about the load balancers that reply.

@@ -79,13 +79,15 @@ func (r Run) failedMembers() []Line {
 	if r.HasExpect {
 		expect = "; either way, lower -expect"
 	}
-	return append(r.absences(failed), forEach(failed, func(name string) Line {
-		remove := r.pruneCommand(RemoveMember, name)
+	return r.pruneHints(RemoveMember, failed, func(remove Command) Line {
 		if r.HasNodes {
-			return linef("if %s is gone for good, run %s", name, remove)
+			return ifGoneForGood(failed)(remove)
 		}
-		return linef("add -status=alive, or remove %s with %s%s", name, remove, expect)
-	})...)
+		if len(failed) == 1 {
+			return linef("add -status=alive, or remove %s with %s%s", failed[0], remove, expect)
+		}
+		return linef("add -status=alive, or remove the failed members with %s%s", remove, expect)
+	})
 }
 
 // rollbackOrRepeat returns the hints to go back and to go on. No member is in both.
