@@ -340,7 +340,8 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 	} {
 		e := healthyEvidence()
 		c.change(e, e.members[0])
-		got := lines(conclude(e), Warn, Fail)
+		// The command for all dead members adds to their findings, and has its own test.
+		got := lines(slices.DeleteFunc(conclude(e), func(c Check) bool { return c.ID == "cluster" }), Warn, Fail)
 		if len(got) != min(len(c.want), 1) || (len(got) == 1 && !regexp.MustCompile(c.want).MatchString(got[0])) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
@@ -409,7 +410,8 @@ func TestFailedMembersCountAsAWhole(t *testing.T) {
 		}
 		gone(diag.Refused)(e, e.members[0])
 		gone(diag.HostDown)(e, e.members[1])
-		if checks := conclude(e); len(lines(checks, want)) != 2 || len(lines(checks, Warn, Fail)) != 2 {
+		checks := slices.DeleteFunc(conclude(e), func(c Check) bool { return c.ID != "peer" })
+		if len(lines(checks, want)) != 2 || len(lines(checks, Warn, Fail)) != 2 {
 			t.Errorf("2 of %d members: got %q, want %s for both", members, lines(checks, Warn, Fail), want)
 		}
 	}

@@ -78,6 +78,16 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.start(1)
 			w.cured(m[0])
 		},
+		"several-gone-for-good": func(w *world) {
+			m := w.start(5)
+			for _, a := range m[2:] {
+				a.Kill()
+				w.awaitFailure(m[0], a)
+			}
+			remedy := w.diagnose(m[0], "^warn cluster: 3 members .*not removed", "^fail peer: ")
+			w.paste(m[0], w.part(remedy, "serf force-leave -prune n3 n4 n5"))
+			w.cured(m[0])
+		},
 		"all-others-killed": func(w *world) {
 			m := w.start(3)
 			m[1].Kill()
