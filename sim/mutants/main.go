@@ -22,9 +22,12 @@ type mutant struct {
 	what     string
 	file     string
 	old, new string // old occurs once in file, within one function
-	// hosts, unless 0, is the size of all trials, for a bug that only large clusters show. The
-	// usual trials reach these only after minutes of small ones.
+	// hosts, unless 0, is the size of all trials, for a bug that only some sizes show. The usual
+	// trials reach large clusters only after minutes of small ones.
 	hosts int
+	// test, unless empty, is the test of package membership that must find a bug which the trials
+	// do not judge, or draw too rarely.
+	test string
 }
 
 // seeds are the random seeds of the trials. "make sim" runs more.
@@ -66,7 +69,12 @@ func run(ctx context.Context, args []string) error {
 		}
 		tried++
 		start := time.Now()
-		found, err := trials(ctx, dir+"/serfsim", i+1, m.hosts)
+		var found string
+		if m.test != "" {
+			found, err = failingTest(ctx, overlay, i+1, m.test)
+		} else {
+			found, err = trials(ctx, dir+"/serfsim", i+1, m.hosts)
+		}
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s: %w", m.what, err)
@@ -84,6 +92,22 @@ func run(ctx context.Context, args []string) error {
 		return fmt.Errorf("%d of %d planted bugs were not found", missed, tried)
 	}
 	return nil
+}
+
+// failingTest runs a test of package membership with one of the bugs in overlay. It returns the name
+// of the test if that fails, or "".
+func failingTest(ctx context.Context, overlay string, number int, name string) (string, error) {
+	test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-count=1", "-tags", "codec.notfastpath",
+		"-overlay", overlay, "-run", "^"+name+"$", "./membership")
+	test.Env = append(os.Environ(), fmt.Sprint(bugVariable, "=", number))
+	out, err := test.CombinedOutput()
+	switch {
+	case err == nil:
+		return "", nil
+	case strings.Contains(string(out), "--- FAIL: "+name):
+		return name, nil
+	}
+	return "", fmt.Errorf("%w\n%s", err, out)
 }
 
 // finding matches the line with which serfsim reports a broken invariant or a deviation.
