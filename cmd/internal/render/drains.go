@@ -102,7 +102,7 @@ func (k *keeper) listReports() map[string]rpc.RenderedList {
 		if k.layout.mayUse(name) {
 			reports[name] = rpc.RenderedList{
 				Unserved:     k.page != nil && k.page.insteadOf(name) != "",
-				CheckFailure: k.log.first(checkSubject(name)),
+				CheckFailure: textOf(k.problems.checks[name]),
 				OnlyReached:  k.samplers[name].OnlyReached(),
 			}
 		}

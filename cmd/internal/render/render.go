@@ -126,10 +126,11 @@ func printSample(ctx context.Context, o Options, t timing) error {
 
 // renderer turns views into the input of the template, and logs the problems of its result.
 type renderer struct {
-	checks checks
-	layout *layout
-	state  *state
-	log    *reporter
+	checks   checks
+	layout   *layout
+	state    *state
+	log      *reporter
+	problems problems
 
 	hadFile  bool                           // -out had a text at the start
 	samplers map[string]*serverlist.Sampler // by service
@@ -162,6 +163,7 @@ func newRenderer(ctx context.Context, o Options, t timing, lines lineLog) (*rend
 	}
 	log := newReporter(lines, t.remind)
 	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, samplers: newSamplers(c, t), unchecked: map[string]bool{}}
+	r.problems.checks = map[string]error{}
 	warnOfStraySpaces(o.Tags, log)
 	r.adopt(l)
 	return r, nil
@@ -290,7 +292,8 @@ func (r *renderer) accept(p *page, err error) {
 			r.log.printf(levelWarn, "the environment variable %q is not set, so env returns an empty string", name)
 		}
 	}
-	r.log.set("bad values", levelWarn, p.skipped.problem())
+	r.problems.skipped = p.skipped.problem()
+	r.log.set("bad values", levelWarn, r.problems.skipped)
 	r.badTags, r.unset = p.badTags, p.unset
 	for name := range r.checks {
 		var lost, missing error

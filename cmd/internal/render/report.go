@@ -44,7 +44,7 @@ func queueLines(w io.Writer) (log lineLog, flush func()) {
 	return log, func() { j.Flush(flushTimeout) }
 }
 
-// reporter writes the log, and keeps the problems that last.
+// reporter writes the log, and repeats the problems that last. Their subjects only tell them apart.
 type reporter struct {
 	lines    lineLog
 	remind   time.Duration
@@ -118,16 +118,6 @@ func (r *reporter) summary() string {
 		texts = append(texts, fmt.Sprintf("[%s] %s", p.level, p.text))
 	}
 	return strings.Join(texts, " ")
-}
-
-// first returns the problem of the first of the subjects that has one, or "".
-func (r *reporter) first(subjects ...string) string {
-	for _, subject := range subjects {
-		if p := r.problems[subject]; p != nil {
-			return p.text
-		}
-	}
-	return ""
 }
 
 // sorted returns the problems, with the errors first.

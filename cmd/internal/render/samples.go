@@ -60,7 +60,9 @@ func (r *renderer) sampleOnce(ctx context.Context, c *checker, service string) {
 // recordSample takes the result of an attempt.
 func (r *renderer) recordSample(result sampleResult) {
 	if s := r.samplers[result.service]; s.Record(result.server, result.Result) {
-		r.log.set(checkSubject(result.service), levelWarn, checkFailure(result.service, s.Failures()))
+		err := checkFailure(result.service, s.Failures())
+		r.problems.checks[result.service] = err
+		r.log.set(checkSubject(result.service), levelWarn, err)
 	}
 }
 
@@ -68,7 +70,9 @@ func (r *renderer) recordSample(result sampleResult) {
 func (r *renderer) followSamples(now time.Time, service string, servers []serverlist.Server, self string) {
 	s := r.samplers[service]
 	s.Update(now, r.state.Services[service], servers, self)
-	if err := checkFailure(service, s.Failures()); err != nil {
+	err := checkFailure(service, s.Failures())
+	r.problems.checks[service] = err
+	if err != nil {
 		r.log.set(checkSubject(service), levelWarn, err)
 	} else {
 		r.log.drop(checkSubject(service)) // a server that has left the list is not repaired
