@@ -47,6 +47,12 @@ func TestBackupsAreReadInAllTextForms(t *testing.T) {
 	}
 }
 
+func TestBackupMayHaveCommentsAndAValueCalledValue(t *testing.T) {
+	texts, err := DecodeBackup([]byte(`{"note":{"by":"ops"},"values":{"value":{"value":"on","note":"why"}}}`))
+	testutil.Require(t, err)
+	testutil.WantEqual(t, "the texts", texts, map[string]string{"value": "on"})
+}
+
 func TestDoubtfulInputIsRejectedWithItsCause(t *testing.T) {
 	damaged := strings.Replace(readTestdata(t, "without-history.values"), "5432", "5433", 1)
 	for _, c := range []struct {
@@ -63,6 +69,8 @@ func TestDoubtfulInputIsRejectedWithItsCause(t *testing.T) {
 		{DecodeBackup, `{"values":{"x":{"value":"a"},"x":{"value":"b"}}}`, `duplicate object member name at "/values/x"`},
 		{DecodeBackup, `{"values":{"x":{"value":"a"}`, "is missing"},
 		{DecodeBackup, "{\"values\":{\"x\":{\"value\":\"K\xf6ln\"}}}", "not valid in UTF-8"},
+		{DecodeBackup, `{"values":{"host":{"value":"a","port":{"value":"1"}}}}`, `"port" is not directly in "values"`},
+		{DecodeBackup, `{"values":{"host":{"value":"a"}},"port":{"value":"1"}}`, `"port" is not directly in "values"`},
 		{DecodeBackup, damaged, "damaged"},
 		{DecodePatch, `{"x":""}`, "use null"},
 		{DecodePatch, `{"x":"a","x":null}`, "duplicate"},
