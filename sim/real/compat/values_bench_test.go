@@ -77,7 +77,7 @@ func BenchmarkValueBytes(b *testing.B) {
 		writer.MustRun(b, "values", "-set", "x=first")
 		return func(change string) float64 {
 			before := sentBytes(b, writer)
-			testutil.Want(b, "the output", writer.MustRun(b, "values", "-set", change), "Members that have the change: 12\n")
+			wantReached(b, writer.MustRun(b, "values", "-set", change), 12)
 			time.Sleep(time.Second)
 			return float64(sentBytes(b, writer)-before) / 1000
 		}
@@ -118,9 +118,8 @@ func BenchmarkValueWriter(b *testing.B) {
 		return func(change string) float64 {
 			before := cpuTime()
 			output := writer.MustRun(b, "values", "-set", change)
-			if strings.Contains(output, "when they return") {
-				first, _, _ := strings.Cut(output, "\n")
-				b.Logf("the machine is too busy, so a write has ended early and has cost less: %s", first)
+			if strings.Contains(output, "when they return") || strings.Contains(output, "may still use") {
+				b.Logf("the machine is too busy, so a write has ended early and has cost less: %.200q", output)
 			}
 			return float64((cpuTime() - before).Milliseconds())
 		}

@@ -14,6 +14,14 @@ import (
 
 const valuesKey = "-encrypt=YWFhYWFhYWFhYWFhYWFhYQ=="
 
+// wantReached checks the last line of a change that nothing uses.
+func wantReached(t testing.TB, output string, members int) {
+	t.Helper()
+	if want := fmt.Sprintf("Members that have the change: %d\n", members); !strings.HasSuffix(output, want) {
+		t.Errorf("got the output %q, want one that ends with %q", output, want)
+	}
+}
+
 func TestValuesDoNotDisturbOtherAgents(t *testing.T) {
 	t.Parallel()
 	dir, c := t.TempDir(), process.NewCluster(t)
@@ -23,7 +31,7 @@ func TestValuesDoNotDisturbOtherAgents(t *testing.T) {
 	c.Join(c.Agents...)
 	c.AwaitAgreement()
 	testutil.Want(t, "the output", a.MustRun(t, "values", "-set", "x=on"),
-		"Members that have the change: 2\nMembers that do not support values: hashicorp\n")
+		"x is now \"on\"; it was not set\nMembers that have the change: 2\nMembers that do not support values: hashicorp\n")
 	for _, other := range []*process.Agent{earlier, hashicorp} {
 		for line := range strings.Lines(other.Log()) {
 			if strings.Contains(line, "[ERR") || strings.Contains(line, "_serf_values") {
@@ -44,13 +52,45 @@ func TestValuesDoNotDisturbOtherAgents(t *testing.T) {
 		{earlier, process.Ours, "-set=x=new", 0, "Members that have the change: 2\n"},
 		{a, released, "-get=x", 0, "new\n"},
 		{a, released, "-set=x=newer", 0, "Members that have the change: 2\n"},
-		{earlier, process.Ours, "-history", 0, `-  x  "newer"  -  n1`},
+		{earlier, process.Ours, "-history", 0, `  x  "newer"  `},
 	} {
 		r, err := process.Run(step.agent.ClientCommand(t.Context(), step.program, "values", step.arg))
-		if err != nil || r.Status != step.status || !strings.HasPrefix(r.Stdout, step.want) {
+		if err != nil || r.Status != step.status || !strings.Contains(r.Stdout, step.want) {
 			t.Errorf("%s on %s: got %+v, %v", step.arg, step.agent.Node, r, err)
 		}
 	}
+}
+
+func TestEarlierAgentOrRenderNeverCountsAsApplied(t *testing.T) {
+	t.Parallel()
+	dir, c := t.TempDir(), process.NewCluster(t)
+	const handler = "-event-handler=value:x=true"
+	a := c.Add(process.Ours, "-snapshot="+dir+"/a", handler)
+	earlier := c.Add(released, "-snapshot="+dir+"/b", handler)
+	upgraded := c.Add(process.Ours, "-snapshot="+dir+"/c")
+	c.Add(process.Theirs, "-node=hashicorp")
+	c.Join(c.Agents...)
+	c.AwaitAgreement()
+	a.MustRun(t, "values", "-set", "x=on")
+	// Each render is of the other version than its agent.
+	testutil.WriteFile(t, dir+"/template", `{{value "x"}}`)
+	for agent, program := range map[*process.Agent]string{earlier: process.Ours, upgraded: released} {
+		out := dir + "/" + agent.Node
+		render, err := process.Start(agent.ClientCommand(t.Context(), program, "render", "-template="+dir+"/template", "-out="+out))
+		testutil.Require(t, err)
+		t.Cleanup(render.Kill)
+		testutil.Eventually(t, "the report for "+out, func() bool {
+			return strings.Contains(agent.Run(t, "doctor", "-quick").Stdout, "keeping "+out+" up to date")
+		})
+	}
+	want := "Applied by: n1\nNot known for n2: the agent runs an earlier version of serf\n" +
+		"Not known for n3: serf render does not report the values in " + dir + "/n3\n"
+	process.Eventually(t, "the outcome", func() error {
+		if r := a.Run(t, "values", "-applied", "-wait=0"); r.Status != 3 || r.Stdout != want {
+			return fmt.Errorf("got %+v", r)
+		}
+		return nil
+	})
 }
 
 // After each restart, every host sets, replaces and deletes values. The first host finally returns
@@ -78,7 +118,7 @@ func TestUpgradeOneHostAtATimeLosesNoValue(t *testing.T) {
 	change := func(a *process.Agent, flag, name, text string) {
 		t.Helper()
 		argument := strings.TrimSuffix(name+"="+text, "=")
-		testutil.Want(t, flag+" on "+a.Node, a.MustRun(t, "values", flag, argument), "Members that have the change: 3\n")
+		wantReached(t, a.MustRun(t, "values", flag, argument), 3)
 		want[name] = text
 		if text == "" {
 			delete(want, name)

@@ -55,6 +55,7 @@ func rpcCalls() []call {
 		}},
 		{"RPC undo-values", 0, func(c *client) error { return errorOf(c.rpc.UndoValues(ctx, "mode", "count")) }},
 		{"RPC read-values", 0, func(c *client) error { return errorOf(c.rpc.ReadValues(ctx, rpc.ValueQuery{Strict: true})) }},
+		{"RPC value-uses", 0, func(c *client) error { return errorOf(c.rpc.ValueUses(ctx, nil, nil)) }},
 		{"RPC values", 0, func(c *client) error { return errorOf(c.rpc.Values(ctx, "")) }},
 		{"RPC join", shared, func(c *client) error { return errorOf(c.rpc.Join(ctx, []string{c.seed}, false)) }},
 		{"RPC tags", shared, func(c *client) error {

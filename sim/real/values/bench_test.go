@@ -29,7 +29,7 @@ func startWithSnapshots(b *testing.B, n int, firstArgs ...string) *process.Agent
 func BenchmarkWrite(b *testing.B) {
 	a := startWithSnapshots(b, 60)
 	for i := 0; b.Loop(); i++ {
-		if out := a.MustRun(b, "values", "-set", fmt.Sprint("x=", i)); out != "Members that have the change: 60\n" {
+		if out := a.MustRun(b, "values", "-set", fmt.Sprint("x=", i)); !strings.HasSuffix(out, "\nMembers that have the change: 60\n") {
 			b.Fatal(out)
 		}
 	}

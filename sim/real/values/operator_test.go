@@ -38,7 +38,7 @@ func TestFailoverIsUndoneAndRestoredElsewhere(t *testing.T) {
 	b.AwaitLog(t, " on n1; it was not set before")
 	b.AwaitLog(t, `Value db.host is now "bd2", set by uid `)
 	testutil.Want(t, "the output", b.MustRun(t, "values", "-undo", "db.host", "-undo", "db.port"),
-		"db.host is now \"db1\"\ndb.port is now \"5432\"\nMembers that have the change: 2\n")
+		"db.host is now \"db1\"; it was \"bd2\"\ndb.port is still \"5432\"\nMembers that have the change: 2\n")
 
 	backup := a.MustRun(t, "values", "-strict", "-format=json")
 	c, d := startPair(t)

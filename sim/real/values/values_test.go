@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -77,8 +78,11 @@ func TestEveryHostEndsWithTheValue(t *testing.T) {
 	awaitValue(t, "", "off", a, b, off)
 
 	cutPower(t, off)
-	testutil.Want(t, "the output", a.MustRun(t, "values", "-set", "maintenance=on"),
-		"Members that have the change: 2\nMembers that will get it when they return: n3\n")
+	const wantOutput = `^maintenance is now "on"; it was not set\nMembers that have the change: 2\n` +
+		`(.+\n)+Members that may still use previous values: n3 \((not responding|failed)\)\n$`
+	if output := a.MustRun(t, "values", "-set", "maintenance=on"); !regexp.MustCompile(wantOutput).MatchString(output) {
+		t.Errorf("the output is %q", output)
+	}
 	added := addHost(t, c)
 	all := []*host{a, b, off, added}
 	boot(t, c, off, added)
