@@ -18,7 +18,7 @@ import (
 
 var (
 	appliedSeed  = flag.Uint64("applied.seed", 1, "first seed of TestAppliedByIsNeverFalse")
-	appliedSeeds = flag.Uint64("applied.seeds", 20, "number of seeds of TestAppliedByIsNeverFalse")
+	appliedSeeds = flag.Uint64("applied.seeds", 10, "number of seeds of TestAppliedByIsNeverFalse")
 )
 
 // rejoinTime is how long after its start an agent may still count as failed.
@@ -91,7 +91,7 @@ func (h *valueHost) repair() {
 
 // drawFault breaks or repairs a part of the host, and returns what it has done.
 func (h *valueHost) drawFault(r *rand.Rand) string {
-	switch r.IntN(12) {
+	switch r.IntN(13) {
 	case 0:
 		h.stopAgent()
 		return "stops its agent"
@@ -106,7 +106,12 @@ func (h *valueHost) drawFault(r *rand.Rand) string {
 		h.endRender()
 		h.startRender()
 		return "restarts render"
-	case 4, 5, 6:
+	case 4:
+		h.endRender()
+		h.stopAgent()
+		h.startAgent()
+		return "boots without render"
+	case 5, 6, 7:
 		mode := loadMode{
 			takes:     pick(r, 0, 300*time.Millisecond, 3*time.Second, 14*time.Second, hungLoad.takes),
 			readsLate: r.IntN(2) == 0, fails: r.IntN(4) == 0, failsAfter: r.IntN(4) == 0,

@@ -61,7 +61,7 @@ var hungLoad = loadMode{takes: 2 * time.Minute}
 
 // valueProgram is a program that uses values.
 type valueProgram struct {
-	names []string
+	names []string // that it reads
 
 	mu    sync.Mutex
 	mode  loadMode
@@ -93,13 +93,13 @@ func (p *valueProgram) load(ctx context.Context, read func() string) error {
 	}
 	texts := parseTexts(input)
 	if mode.fails || input == "" || texts["host"] == rejectedHost {
-		return errors.New("secret output")
+		return errors.New("rejected")
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.loads = append(p.loads, valueLoad{time.Now(), texts})
 	if mode.failsAfter {
-		return errors.New("secret output")
+		return errors.New("rejected")
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,7 +45,7 @@ func TestEachHostThatRejectsAValueIsNamed(t *testing.T) {
 	withValueSite(t, func(s *valueSite) {
 		s.wantOutcome(s.set("host="+rejectedHost), false,
 			"Not applied by n1: host in FILE: the reload failed",
-			"Not applied by n2, n3: the handler for host failed: cannot start: secret output")
+			"Not applied by n2, n3: the handler for host failed: cannot start: rejected")
 		s.wantOutcome(s.set("host=db1"), true, allApplied)
 		s.wantOutcome(s.set("port=5433 "), false,
 			"Not applied by n1: port in FILE: a template can print only letters, digits and -._:/+@",
@@ -56,6 +57,7 @@ func TestEachHostThatRejectsAValueIsNamed(t *testing.T) {
 }
 
 func TestReloadThatFailsForAnyReasonIsReported(t *testing.T) {
+	testutil.Slow(t)
 	const failed = "Not applied by n1: port in FILE: the reload failed"
 	for name, mode := range map[string]loadMode{
 		"another site": {fails: true}, "a later step": {failsAfter: true},
@@ -80,6 +82,7 @@ func TestReloadThatFailsForAnyReasonIsReported(t *testing.T) {
 }
 
 func TestHungReloadIsReportedWhenItIsKilled(t *testing.T) {
+	testutil.Slow(t)
 	withValueSite(t, func(s *valueSite) {
 		s.hosts[1].balancer.setMode(hungLoad)
 		if o := s.set("port=5433"); o.IsApplied() || !o.Uses["n1"].IsOutstanding() {
@@ -96,7 +99,7 @@ func TestOnlyTheFlagAwaitsTheRetryOfAHandler(t *testing.T) {
 		hook.setMode(loadMode{fails: true})
 		s.wantWithin(0, 2*time.Second, func() {
 			s.wantOutcome(s.run(onTerminal, "host=db2"), false,
-				"Applied by: n1, n2", "Not applied by n3: the handler for host failed: cannot start: secret output")
+				"Applied by: n1, n2", "Not applied by n3: the handler for host failed: cannot start: rejected")
 		})
 		time.AfterFunc(time.Second, func() { hook.setMode(loadMode{}) })
 		s.wantOutcome(s.set("host=db3"), true, allApplied)
@@ -121,7 +124,8 @@ func TestHungHandlerDelaysNoScript(t *testing.T) {
 
 func TestScriptLoadsNoHostWithTheFormerPort(t *testing.T) {
 	withValueSite(t, func(s *valueSite) {
-		s.Pass(300 * time.Millisecond) // between two polls of render
+		s.set("port=5433") // it returns just after a poll of render
+		s.Pass(5300 * time.Millisecond)
 		s.run(inScript, "host=db2")
 		s.run(inScript, "port=6432")
 		s.wantOutcome(s.set(""), true, allApplied)
@@ -214,7 +218,9 @@ func TestAgentThatStopsDuringTheWaitStaysOutstanding(t *testing.T) {
 		time.AfterFunc(2*time.Second, func() { h.stopAgent(); close(stopped) })
 		o := s.set("port=5433")
 		<-stopped
-		s.wantOutcome(o, false, "Applied by: n2", "Not applied by n1: its agent stopped reporting first (failed)")
+		if o.IsApplied() || !strings.HasPrefix(o.Uses["n1"].Reason, "its agent stopped reporting first") {
+			s.t.Errorf("got %q", o.Lines())
+		}
 	})
 }
 

@@ -17,11 +17,18 @@ type problems struct {
 	checks map[string]error
 }
 
+func (p *problems) setCheck(service string, err error) {
+	if p.checks == nil {
+		p.checks = map[string]error{}
+	}
+	p.checks[service] = err
+}
+
 // stale returns why the program may lack the current text, or nil.
-func (p problems) stale() error { return cmp.Or(p.text, p.file, p.reload, p.agent, p.values) }
+func (p *problems) stale() error { return cmp.Or(p.text, p.file, p.reload, p.agent, p.values) }
 
 // isRejected reports whether stale returns a failed write or reload.
-func (p problems) isRejected() bool { return p.text == nil && cmp.Or(p.file, p.reload) != nil }
+func (p *problems) isRejected() bool { return p.text == nil && cmp.Or(p.file, p.reload) != nil }
 
 // textOf returns the text of err, or "" if that is nil.
 func textOf(err error) string {

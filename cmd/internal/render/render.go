@@ -163,7 +163,6 @@ func newRenderer(ctx context.Context, o Options, t timing, lines lineLog) (*rend
 	}
 	log := newReporter(lines, t.remind)
 	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, samplers: newSamplers(c, t), unchecked: map[string]bool{}}
-	r.problems.checks = map[string]error{}
 	warnOfStraySpaces(o.Tags, log)
 	r.adopt(l)
 	return r, nil

@@ -61,7 +61,7 @@ func (r *renderer) sampleOnce(ctx context.Context, c *checker, service string) {
 func (r *renderer) recordSample(result sampleResult) {
 	if s := r.samplers[result.service]; s.Record(result.server, result.Result) {
 		err := checkFailure(result.service, s.Failures())
-		r.problems.checks[result.service] = err
+		r.problems.setCheck(result.service, err)
 		r.log.set(checkSubject(result.service), levelWarn, err)
 	}
 }
@@ -71,7 +71,7 @@ func (r *renderer) followSamples(now time.Time, service string, servers []server
 	s := r.samplers[service]
 	s.Update(now, r.state.Services[service], servers, self)
 	err := checkFailure(service, s.Failures())
-	r.problems.checks[service] = err
+	r.problems.setCheck(service, err)
 	if err != nil {
 		r.log.set(checkSubject(service), levelWarn, err)
 	} else {

@@ -90,7 +90,9 @@ func New(m Member, log *journal.Journal) *Handlers {
 // ReplaceShell makes h call run in place of each script, for tests on virtual time. Call it before
 // the first script starts.
 func (h *Handlers) ReplaceShell(run func(ctx context.Context, stdin []byte) error) {
-	h.run = func(ctx context.Context, r runRequest) runResult { return runResult{err: run(ctx, r.stdin)} }
+	h.run = func(ctx context.Context, r runRequest) runResult {
+		return runResult{err: run(ctx, r.stdin)}
+	}
 }
 
 // agentMember implements Member for an agent.
