@@ -21,8 +21,10 @@ const (
 	// DefaultBusyTimeout is the Question.BusyTimeout of that user. The former primary has often
 	// just died, and is silent until it counts as failed.
 	DefaultBusyTimeout = time.Minute
-	// pollInterval is the time between two requests to the members that are still awaited.
-	pollInterval = 100 * time.Millisecond
+	// pollInterval is the time between two requests to the members that are still awaited. Most
+	// reloads end within usualReload, after which slowPollInterval spares the members.
+	pollInterval, slowPollInterval = 50 * time.Millisecond, 250 * time.Millisecond
+	usualReload                    = 3 * time.Second
 )
 
 // Agent is the agent of the command. It is implemented by *rpc.Client.
@@ -92,8 +94,12 @@ func (o *Outcome) await(ctx context.Context, agent Agent) {
 			onWait(awaited)
 			onWait = nil
 		}
+		interval := pollInterval
+		if time.Since(began) >= usualReload {
+			interval = slowPollInterval
+		}
 		select {
-		case <-time.After(pollInterval):
+		case <-time.After(interval):
 		case <-ctx.Done():
 			return
 		}

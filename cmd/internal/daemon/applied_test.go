@@ -34,7 +34,7 @@ func TestFailoverReturnsSoonAfterTheLastReload(t *testing.T) {
 			slow.setMode(loadMode{takes: c.takes + time.Second})
 			s.wantOutcome(s.set("host="+c.host), true, allApplied)
 			testutil.Want(s.t, "the loaded host", slow.lastLoad().texts["host"], c.host)
-			if late := time.Since(slow.lastLoad().at); late > 150*time.Millisecond {
+			if late := time.Since(slow.lastLoad().at); late > 300*time.Millisecond {
 				s.t.Errorf("the command returned %v after the last reload", late)
 			}
 		}
