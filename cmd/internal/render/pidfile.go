@@ -53,9 +53,12 @@ func (p processes) newSince(old processes) []int {
 
 // hasLoaded reports whether a load has succeeded. found are the new processes in p, and previous
 // those of the look before. A process must be in both, because a new worker may be the one that
-// reads the configuration, and exit if that is invalid.
+// reads the configuration, and exit if that is invalid. nginx starts workers only after its load.
 func (p processes) hasLoaded(found, previous []int) bool {
-	return !p.isLoading && slices.ContainsFunc(found, func(pid int) bool { return slices.Contains(previous, pid) })
+	if p.isLoading || len(found) == 0 {
+		return false
+	}
+	return isNginx(p.pid) || slices.ContainsFunc(found, func(pid int) bool { return slices.Contains(previous, pid) })
 }
 
 // continues reports whether p is the program that has completed a reload as last, and has not
