@@ -5,7 +5,7 @@ package playbook
 import "testing"
 
 // lastRelease is the commit from which an upgrade must work.
-const lastRelease = "27774a74"
+const lastRelease = "de4735e3"
 
 // useCommit takes the playbook and the package of a commit, which it builds in the folder old. The
 // present package becomes new.deb.
