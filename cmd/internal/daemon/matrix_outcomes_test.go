@@ -28,6 +28,7 @@ const (
 	badVersionListed fault = "a broken version is listed"
 	badVersionSpread fault = "a broken version reaches too many servers"
 	slowRepair       fault = "the fix for an outage takes too long"
+	slowUndo         fault = "a server hangs too long before its undo"
 )
 
 // faultDetails describes a fault of one cell.
@@ -222,5 +223,20 @@ func (s *matrixSite) rejects(version string, reachedMax int) {
 	}
 	if reached > reachedMax {
 		s.wrong(badVersionSpread, "%d", reached)
+	}
+}
+
+// undoesWithin requires that a release fails, and that no server hangs for longer than limit before
+// it installs v1 again.
+func (s *matrixSite) undoesWithin(version string, limit time.Duration) {
+	s.release(version, map[int]string{2: "v1"})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.t.Logf("the longest hang has lasted %v", s.longestHang)
+	if s.longestHang == 0 {
+		s.t.Error("no server has hung")
+	}
+	if s.longestHang > limit {
+		s.wrong(slowUndo, "%v", s.longestHang.Round(second))
 	}
 }

@@ -36,6 +36,8 @@ const (
 	siteQueueMax = 8 * time.Second
 	// The loads, as a share of the capacity of all servers. One of two servers can carry siteQuiet.
 	siteQuiet, sitePeak = 0.4, 1.2
+	// siteHangAfter is how long the version "hangs-later" works. The next server has it by then.
+	siteHangAfter = 22 * time.Second
 )
 
 // siteSetup is how a site is built. It is a column of the table.
@@ -145,6 +147,8 @@ type matrixSite struct {
 	listed   []string  // as in the last moment
 	history  []siteMoment
 	cutOff   []string // the servers that an install has restarted with requests
+
+	longestHang time.Duration // of the version "hangs-later", until the next install
 }
 
 // siteMoment is what the load balancer has used during one step.
@@ -289,6 +293,9 @@ func (s *matrixSite) install(a *siteServer, version string) {
 		s.cutOff = append(s.cutOff, a.name)
 	}
 	isFirst := !slices.ContainsFunc(s.all, func(other *siteServer) bool { return other.version == version })
+	if a.version == "hangs-later" {
+		s.longestHang = max(s.longestHang, time.Since(a.startsAt)-siteHangAfter)
+	}
 	a.exit()
 	a.version = version
 	a.installs = append(a.installs, version)
@@ -387,6 +394,9 @@ func (s *matrixSite) step(http, api []string) {
 	}
 	s.history = append(s.history, m)
 	for _, a := range s.all {
+		if a.version == "hangs-later" && time.Since(a.startsAt) >= siteHangAfter {
+			a.state = appHangs
+		}
 		a.queue -= siteStep
 		if slices.Contains(used, a) && a.state != appFails { // an error takes no time
 			share := s.load * float64(len(s.all)) / float64(len(used))
