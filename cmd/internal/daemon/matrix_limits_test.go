@@ -32,8 +32,8 @@ const (
 	// A pass on another port is no substitute, because another site may have taken over the
 	// address.
 	cannotCheck = "the load balancer cannot check a server in place of its agent"
-	// Counting the failure would take down all servers whose page fails only for the check.
-	hasNotWorked = "a new agent has never seen the page behind the redirect work"
+	// Counting the first timeout would take down all servers that restart their agents in a peak.
+	hasNotWorked = "a new agent cannot yet tell a hang behind the redirect from a slow page"
 	// The remedy is a longer -drain.
 	hidesQueue = "the check does not show that the queue outlasts -drain"
 	// Otherwise a single degraded server would stay in use.
@@ -86,11 +86,6 @@ var knownLimits = []knownLimit{
 		// others.
 		reason: cannotCheck, setups: "dropped", situations: "lb-agent-restarts",
 		sometimes: []fault{othersUnlisted, victimUnlisted}, lastsMax: 12 * second,
-	},
-	{
-		// The server is listed from the restart until the cell ends, but not before.
-		reason: hasNotWorked, setups: "redirect", situations: "500+agent-restarts",
-		always: []fault{victimStays}, lastsMax: 71 * second,
 	},
 	{
 		reason: hasNotWorked, setups: "redirect", situations: "hang+agent-restarts",

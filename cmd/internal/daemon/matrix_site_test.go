@@ -246,6 +246,7 @@ func (s *matrixSite) configure(i int, cfg *agent.Config) {
 		checks[i] = c.On(siteNetwork{s, a})
 	}
 	a.monitor = check.New(journal.New(journal.Options{}))
+	a.monitor.Remember(s.path(a.name + ".checks"))
 	a.monitor.Set(checks, *matrixInterval)
 	cfg.TagFilter = a.monitor
 }

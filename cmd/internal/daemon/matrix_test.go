@@ -119,6 +119,8 @@ var listSituations = []matrixSituation{
 	row("slow-page", (*matrixSite).allStayAnnounced).only(redirects).with(siteQuirks{pageTime: 2500 * time.Millisecond}),
 	row("slow-page+crash", func(s *matrixSite) { s.breaks(appCrashed).leavesWithin(9 * second) }).
 		only(redirects).with(siteQuirks{pageTime: 2500 * time.Millisecond}),
+	row("slow-page+500+agent-restarts", func(s *matrixSite) { s.breaks(appFails).agentRestarts().leavesWithin(9 * second) }).
+		only(redirects).with(siteQuirks{pageTime: 2500 * time.Millisecond}),
 	row("500-only-for-check", (*matrixSite).allStayAnnounced).only(redirects).with(siteQuirks{failsCheck: true}),
 
 	row("reload-fails+crash", func(s *matrixSite) {
