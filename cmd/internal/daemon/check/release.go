@@ -24,6 +24,10 @@ type releasing struct {
 func (m *Monitor) Announce(service string, a release.Announcement) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if !slices.Contains(m.released, service) {
+		m.released = append(m.released, service)
+		m.announceLater()
+	}
 	old := m.releases[service]
 	if a == old.Announcement {
 		return
@@ -64,6 +68,18 @@ func (s *Status) noteRelease(r releasing, isReturning bool) {
 		// Once the service is back, a failure during -healthy-for is an outage, and no longer a
 		// deploy.
 		s.noteDeploy(&drain{handler: handler, since: r.since})
+	}
+}
+
+// dropProgress deletes from announced the user's tags that would describe a release. Suppose that
+// an operator copies the tags of a dead host to its replacement. No release could clear failed_http
+// there, and doctor would warn for good. The caller holds mu.
+func (m *Monitor) dropProgress(announced map[string]string) {
+	for _, name := range m.released {
+		n := servicetag.Name(name)
+		for _, key := range []string{n.DeployKey(), n.InstallKey(), n.RevertKey(), n.FailedKey(), n.UndoneKey()} {
+			delete(announced, key)
+		}
 	}
 }
 

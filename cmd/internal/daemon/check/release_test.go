@@ -10,6 +10,7 @@ import (
 	"serf/agent/journal"
 	"serf/cmd/internal/run/release"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 func (f *fixture) announce(a release.Announcement) {
@@ -103,4 +104,19 @@ func TestTagThatHidesTheVersionIsLogged(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCopiedTagsDoNotDescribeARelease(t *testing.T) {
+	withBare(t, time.Minute, pass, func(m *bare) {
+		m.Set(mustParse(t, "http=tcp", "jobs=tcp"), time.Minute)
+		m.Announce("http", release.Announcement{}) // a new host
+		tags := map[string]string{"port_http": "80", "failed_jobs": "3"}
+		for _, prefix := range []string{"deploying", "installing", "reverting", "failed", "undone"} {
+			tags[prefix+"_http"] = "v0"
+		}
+		m.Open(netip.IPv6Loopback(), tags)
+		testutil.Want(t, "tags before an install", text(m.Apply(tags)), "failed_jobs=3 port_http=80")
+		m.Announce("http", release.Announcement{Version: "v1", Failed: "v2"})
+		testutil.Want(t, "tags after a failure", text(m.Apply(tags)), "failed_http=v2 failed_jobs=3 port_http=80 release_http=v1")
+	})
 }
