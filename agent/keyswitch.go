@@ -15,7 +15,8 @@ import (
 // This file has the part of a lock-out that each trusted agent runs; lockout.go has the command.
 // The operator gives each of these agents the new key, and then tells one of them to switch. An
 // agent that expects a key also switches when a member announces itself with that key, so the whole
-// cluster follows the first agent within a few round trips.
+// cluster follows the first agent within a few round trips. The announcements carry the prunes of
+// the excluded members that may expect the key too, so that no agent announces itself to these.
 //
 // No agent ever accepts both keys. The holder of the old key could then list the new one, or
 // install a third one.
@@ -23,6 +24,10 @@ import (
 // switchFanout is the number of members to which an agent announces itself when it has switched.
 // About one of nine million members is not chosen, and gets a packet from lockOut.confirm.
 const switchFanout = 16
+
+// announcedPrunesBytesMax is the room for prunes in an announcement, after the longest tags. It is
+// enough for about a dozen members. Any others are pruned a moment later.
+const announcedPrunesBytesMax = 512
 
 var (
 	errPlaintext = errors.New("this agent accepts or sends unencrypted messages, so no key locks a host out; " +
@@ -57,31 +62,56 @@ func (a *Agent) ExpectKey(ctx context.Context, key string) error {
 	return err
 }
 
-// followSwitch switches to the expected key, which another member uses.
-func (a *Agent) followSwitch(expected *Keyring) {
+// followSwitch switches to the expected key, with which another member has sent the messages.
+func (a *Agent) followSwitch(expected *Keyring, messages [][]byte) {
 	// This fails only if the agent stops, or no longer expects the key.
-	_ = a.switchTo(expected, "after another member did")
+	_, _ = a.switchTo(expected, "after another member did", func(l *loop, now time.Time) [][]byte {
+		prunes := slices.DeleteFunc(messages, func(m []byte) bool { return !membership.IsPrune(m) })
+		for _, m := range prunes {
+			_ = l.cluster.HandlePacket(now, a.View().Local.Addr, m) // it is well-formed
+			l.drain()
+		}
+		return prunes
+	})
 }
+
+// pruneFunc prunes members in the event loop, and returns the messages of these prunes.
+type pruneFunc func(l *loop, now time.Time) [][]byte
 
 // switchTo makes the expected key the only one, and announces that to some members. It does not
 // wait for the keyring file, because a hung disk must not keep the old key in use.
-func (a *Agent) switchTo(expected *Keyring, why string) error {
-	_, err := a.do(a.ctx, command{run: func(l *loop, now time.Time) error {
+//
+// It calls prune before any packet has the new key, and returns the prunes for announceWith.
+func (a *Agent) switchTo(expected *Keyring, why string, prune pruneFunc) (prunes [][]byte, _ error) {
+	return ask(a.ctx, a, func(l *loop, now time.Time) ([][]byte, error) {
 		if slices.Equal(a.Keyring().Primary(), expected.Primary()) {
-			return nil // two operators have run the command, or the agent has followed meanwhile
+			return nil, nil // two operators have run the command, or the agent has followed meanwhile
 		}
 		if e := a.keys.Expected(); e == nil || !slices.Equal(e.Primary(), expected.Primary()) {
-			return errNotExpected
+			return nil, errNotExpected
 		}
 		if err := l.replaceAllKeys(now, expected); err != nil {
-			return err
+			return nil, err
 		}
 		a.log.Printf(journal.Info, "agent", "switched to a new encryption key %s, and removed all other keys", why)
+		prunes := prunesThatFit(prune(l, now))
 		view := l.cluster.View()
-		a.wg.Go(func() { a.announceToSome(view) })
-		return nil
-	}})
-	return err
+		l.aliveFilter.begin(now, view)
+		a.wg.Go(func() { a.announceToSome(view, prunes) })
+		return prunes, nil
+	})
+}
+
+// prunesThatFit returns the first prunes, up to announcedPrunesBytesMax.
+func prunesThatFit(prunes [][]byte) [][]byte {
+	size := 0
+	for i, m := range prunes {
+		size += len(m)
+		if size > announcedPrunesBytesMax {
+			return prunes[:i]
+		}
+	}
+	return prunes
 }
 
 // replaceAllKeys makes ring the keyring, and drops what the old keys have decrypted.
@@ -105,10 +135,12 @@ func (l *loop) replaceAllKeys(now time.Time, ring *Keyring) error {
 	return nil
 }
 
-// announceToSome sends the alive message of this agent to some members.
-func (a *Agent) announceToSome(view *membership.View) {
-	for _, m := range a.somePeers(view.Members) {
-		a.announceTo(m.Addr)
+// announceToSome sends the alive message of this agent to some members that are alive. A member
+// that was just pruned is leaving.
+func (a *Agent) announceToSome(view *membership.View, prunes [][]byte) {
+	alive := slices.DeleteFunc(slices.Clone(view.Members), func(m *Member) bool { return m.Status != StatusAlive })
+	for _, m := range a.somePeers(alive) {
+		a.announceWith(m.Addr, prunes)
 	}
 }
 

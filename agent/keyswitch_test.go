@@ -19,7 +19,7 @@ import (
 )
 
 // follow makes a switch without the check before and the removals afterwards.
-func follow(a *Agent) { a.followSwitch(a.keys.Expected()) }
+func follow(a *Agent) { a.followSwitch(a.keys.Expected(), nil) }
 
 func (w *world) rotate(a *Agent, from, to byte) {
 	w.t.Helper()
@@ -208,7 +208,7 @@ func (w *world) pairWithLateRequests(switches bool, isDue func(peer *Agent) bool
 	expected := trusted.keys.Expected()
 	streams.onOpen.Store(new(func() {
 		if switches && isDue(excluded) {
-			trusted.followSwitch(expected)
+			trusted.followSwitch(expected, nil)
 		}
 	}))
 	return trusted, excluded

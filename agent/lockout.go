@@ -33,6 +33,9 @@ const (
 	// expulsionsMax is how often a member is expelled. The gossip of a change of its tags can bring
 	// it back once, but only a member with the new key returns each time.
 	expulsionsMax = 4
+	// leftPrunedMax is how many members that have left a lock-out removes. The prunes of thousands
+	// would delay events for many seconds, so more than these stay listed until they expire.
+	leftPrunedMax = 32
 )
 
 // The errors say what to do, because they reach operators through ssh and scripts.
@@ -74,7 +77,8 @@ const (
 // the error is about. Once the agent has switched, SwitchKey finishes even if ctx ends.
 //
 // Failed of the result has the removed members, except those that had left and were not named,
-// which are in Left. The members in NotStored would have their old keys after a restart.
+// which are in Left. If many members had left, they stay listed, and Unnamed has their number. The
+// members in NotStored would have their old keys after a restart.
 func (a *Agent) SwitchKey(ctx context.Context, without ...string) (*KeyResult, error) {
 	return forClients{a}.SwitchKey(ctx, without, keyop.Of(ctx).Force)
 }
@@ -94,10 +98,14 @@ func (c forClients) SwitchKey(ctx context.Context, without []string, force bool)
 	if objections, err := o.check(ctx, force); err != nil {
 		return &KeyResult{Messages: objections}, err
 	}
-	if err := o.agent.switchTo(o.key, "at a client's request"); err != nil {
+	// This precedes the prunes, which remove the members and their statuses from the lists.
+	known := o.known()
+	var err error
+	o.prunes, err = o.agent.switchTo(o.key, "at a client's request", o.pruneSilent)
+	if err != nil {
 		return nil, err
 	}
-	return o.finish()
+	return o.finish(known)
 }
 
 // ExpectKey is [Agent.ExpectKey].
@@ -111,6 +119,9 @@ type lockOut struct {
 	key   *Keyring        // the expected one
 	named map[string]bool // the members that the operator excludes
 	ready keystore.Rings  // the members that have shown that they have the key; set by check
+	// silent has the sorted named members that have not responded to check, and may expect the key.
+	silent []string
+	prunes [][]byte // of the silent members, for each announcement
 }
 
 // check returns an error unless the switch would lock out exactly the named members. The host that
@@ -120,6 +131,7 @@ func (o *lockOut) check(ctx context.Context, force bool) (objections map[string]
 	if err != nil {
 		return nil, err
 	}
+	o.silent = slices.DeleteFunc(slices.Sorted(maps.Keys(o.named)), func(name string) bool { return hasResponded(rings, name) })
 	o.ready = make(keystore.Rings)
 	objections = make(map[string]string)
 	for name, ring := range rings {
@@ -235,11 +247,21 @@ func (o *lockOut) known() map[string]eventbus.Status {
 	return status
 }
 
+// pruneSilent is the pruneFunc of the switch.
+func (o *lockOut) pruneSilent(l *loop, now time.Time) (prunes [][]byte) {
+	for _, name := range o.silent {
+		if m := l.cluster.Prune(now, name, nil); m != nil {
+			prunes = append(prunes, m)
+		}
+		l.drain()
+	}
+	return prunes
+}
+
 // finish has the members confirm the switch, and removes all others. It takes no context, because a
-// client that disconnects must not leave the work half done.
-func (o *lockOut) finish() (*KeyResult, error) {
-	// This precedes expel, which removes the members and their statuses from the lists.
-	known := o.known()
+// client that disconnects must not leave the work half done. known has the statuses before the
+// switch.
+func (o *lockOut) finish(known map[string]eventbus.Status) (*KeyResult, error) {
 	named := slices.Sorted(maps.Keys(o.named))
 	if err := o.expel(named); err != nil { // load balancers need not wait for the confirmations
 		return nil, err
@@ -256,12 +278,21 @@ func (o *lockOut) finish() (*KeyResult, error) {
 	result := o.judge(rings)
 	// The members that are not named are expelled only after confirm, because one that has missed
 	// the check may still show that it has the key.
-	var others []string
+	var others, left []string
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		hasKey := name == o.agent.name || hasResponded(rings, name) || hasResponded(o.ready, name)
-		if !hasKey && !o.named[name] {
+		switch {
+		case hasKey || o.named[name]:
+		case known[name] == eventbus.StatusLeft:
+			left = append(left, name)
+		default:
 			others = append(others, name)
 		}
+	}
+	if len(left) <= leftPrunedMax {
+		others = append(others, left...)
+	} else {
+		result.Unnamed = len(left)
 	}
 	if err := o.expel(others); err != nil {
 		return nil, err
@@ -309,7 +340,7 @@ func (o *lockOut) confirm() (keystore.Rings, error) {
 			break
 		}
 		for _, m := range open {
-			o.agent.announceTo(m.Addr)
+			o.agent.announceWith(m.Addr, o.prunes)
 		}
 		time.Sleep(confirmDelay)
 		if err := o.ask(o.agent.ctx, open, rings); err != nil {
@@ -355,7 +386,7 @@ func (o *lockOut) expel(names []string) error {
 	a := o.agent
 	peers := a.somePeers(o.present(func(name string) bool { return hasResponded(o.ready, name) }))
 	for _, peer := range peers {
-		a.announceTo(peer.Addr) // it must have switched to read the next packets
+		a.announceWith(peer.Addr, o.prunes) // it must have switched to read the next packets
 	}
 	reports, err := ask(a.ctx, a, func(l *loop, now time.Time) (reports [][]byte, _ error) {
 		for _, name := range names {

@@ -26,20 +26,21 @@ var (
 )
 
 // TestRandomLockOuts locks out agents that keep listing, installing and rotating keys. It draws the
-// cluster, its packet loss, a full disk, the operator's mistakes, restarts, and other work in
-// progress. A seed fixes these choices, but not the order in which goroutines run.
+// cluster, its packet loss, a full disk, members without a keyring file, a silent member that
+// expects the key, the operator's mistakes, restarts, and other work in progress. A seed fixes these
+// choices, but not the order in which goroutines run.
 func TestRandomLockOuts(t *testing.T) {
 	for seed := *lockOutSeed; seed < *lockOutSeed+*lockOutSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			withWorld(t, func(t *testing.T, w *world) {
 				ctx, stop := context.WithCancel(t.Context())
-				x := &lockOutTrial{world: w, ctx: ctx, dice: rand.New(rand.NewPCG(seed, 0))}
+				x := &lockOutTrial{world: w, ctx: ctx, dice: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir()}
 				defer x.background.Wait()
 				defer stop()
 				x.startCluster()
 				x.startOtherWork()
 				x.followTheGuide()
-				x.pass(20 * time.Second)
+				x.keepChangingTags(40 * time.Second)
 				x.checkOutcome()
 			})
 		})
@@ -56,6 +57,8 @@ type lockOutTrial struct {
 	trusted, excluded []*Agent
 	failures          []*collector // of each run of each trusted agent
 	fullDisk          string       // the member that cannot write its keyring file, or ""
+	lacksFile         []string     // the trusted members without a keyring file
+	dir               string       // has the keyring files of the others
 }
 
 func (x *lockOutTrial) oneIn(n int) bool { return x.dice.IntN(n) == 0 }
@@ -73,8 +76,13 @@ func (x *lockOutTrial) startCluster() {
 	if x.oneIn(3) {
 		x.fullDisk = name(1 + x.dice.IntN(trusted))
 	}
+	for i := 1; i <= trusted; i++ {
+		if x.oneIn(4) {
+			x.lacksFile = append(x.lacksFile, name(i))
+		}
+	}
 	loss := []float64{0, 0.01, 0.02, 0.05}[x.dice.IntN(4)]
-	x.t.Logf("%d of %d members are trusted; loss %v; full disk on %q", trusted, n, loss, x.fullDisk)
+	x.t.Logf("%d of %d members are trusted; loss %v; full disk on %q; no keyring file on %q", trusted, n, loss, x.fullDisk, x.lacksFile)
 	agents := x.cluster(n, x.configure)
 	x.trusted, x.excluded = agents[:trusted:trusted], agents[trusted:]
 	for _, a := range agents {
@@ -88,8 +96,58 @@ func (x *lockOutTrial) startCluster() {
 
 func (x *lockOutTrial) configure(c *Config) {
 	x.withOldKey(c)
-	if c.Cluster.Swim.Name == x.fullDisk {
-		c.KeyringFile = filepath.Join(x.t.TempDir(), "unwritable", "keyring")
+	switch name := c.Cluster.Swim.Name; {
+	case name == x.fullDisk:
+		c.KeyringFile = filepath.Join(x.dir, "unwritable", name)
+	case !slices.Contains(x.lacksFile, name):
+		c.KeyringFile = filepath.Join(x.dir, name)
+	}
+}
+
+// checkStored requires that the result names exactly the members that would restart with an old key.
+func (x *lockOutTrial) checkStored(r *KeyResult) {
+	var notStored []string
+	for _, name := range namesOf(x.trusted) {
+		if name == x.fullDisk || slices.Contains(x.lacksFile, name) {
+			notStored = append(notStored, name)
+			continue
+		}
+		testutil.CheckFile(x.t, filepath.Join(x.dir, name), "[\n  \""+key64('b')+"\"\n]")
+	}
+	testutil.WantEqual(x.t, "not stored", r.NotStored, notStored)
+}
+
+// silenceExpectingMember adds an excluded member that expects the key, but is cut off until some
+// time after the switch on the agent first.
+func (x *lockOutTrial) silenceExpectingMember(first *Agent) {
+	i := len(x.trusted) + len(x.excluded) + 1
+	a := x.start(i, x.withOldKey, func(c *Config) { c.Keyring = first.Keyring() })
+	x.until("the silent member has joined", time.Minute, func() bool {
+		_, err := a.Join(x.ctx, []string{first.LocalAddr().String()}, false)
+		return err == nil
+	})
+	if status(first, a.Name()) != eventbus.StatusAlive {
+		x.t.Fatal("the agent of the command does not know the silent member")
+	}
+	x.expect(a)
+	x.isolate(i, true)
+	x.excluded = append(x.excluded, a)
+	delay := time.Duration(x.dice.Int64N(int64(time.Second) << x.dice.IntN(6)))
+	x.t.Logf("%s expects the key, and is silent until %v after the switch", a.Name(), delay)
+	x.background.Go(func() {
+		for first.keys.Epoch() == 0 && sleepUnlessDone(x.ctx, 10*time.Millisecond) {
+		}
+		sleepUnlessDone(x.ctx, delay)
+		x.isolate(i, false)
+	})
+}
+
+// keepChangingTags makes the trusted members gossip alive messages for the time d.
+func (x *lockOutTrial) keepChangingTags(d time.Duration) {
+	const interval = 2 * time.Second
+	for i := range d / interval {
+		_ = x.trusted[x.anyTrusted()].SetTags(x.ctx, map[string]string{"change": fmt.Sprint(int(i))})
+		x.pass(interval)
 	}
 }
 
@@ -197,12 +255,16 @@ func (x *lockOutTrial) followTheGuide() {
 		ctx = ForceKeys(ctx)
 	}
 	first := x.trusted[x.anyTrusted()]
+	if x.oneIn(3) {
+		x.silenceExpectingMember(first)
+	}
 	for range 5 {
 		r, err := first.SwitchKey(ctx, namesOf(x.excluded)...)
 		if err == nil {
 			testutil.Want(x.t, "members that lacked the key", len(lacksKey), 0)
 			testutil.WantEqual(x.t, "removed", r.Failed, namesOf(x.excluded))
 			x.wantOnlyKey('b', x.trusted...)
+			x.checkStored(r)
 			return
 		}
 		x.checkRefusal(r, err)

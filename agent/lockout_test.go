@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"maps"
 	"net/netip"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/membership"
 	"serf/sim/testutil"
 	"serf/transport/memnet"
 )
@@ -367,5 +369,76 @@ func TestReadyMemberThatMissesTheSwitchIsNotPruned(t *testing.T) {
 		testutil.WantEqual(t, "removed", r.Failed, []string{"n4"})
 		w.pass(time.Minute)
 		testutil.Want(t, "the status of n3", status(trusted[0], "n3"), eventbus.StatusFailed)
+	})
+}
+
+// n3 expects the key, but is cut off with n4, which sends an event after the lock-out.
+func TestSilentNamedMemberDoesNotFollowTheSwitch(t *testing.T) {
+	// With 0, the link returns just before the switch.
+	for _, delay := range []time.Duration{0, 100 * time.Millisecond, time.Second, 5 * time.Second, 25 * time.Second} {
+		for _, cutFor := range []time.Duration{0, 15 * time.Second} {
+			t.Run(fmt.Sprint("cut for ", cutFor, ", back after ", delay), func(t *testing.T) {
+				withWorld(t, func(t *testing.T, w *world) { lockOutSilentMember(w, cutFor, delay) })
+			})
+		}
+	}
+}
+
+// lockOutSilentMember cuts n3 and n4 off at cutFor before the command, until delay after the switch.
+func lockOutSilentMember(w *world, cutFor, delay time.Duration) {
+	agents := w.cluster(6, w.withOldKey)
+	trusted, silent, excluded := []*Agent{agents[0], agents[1], agents[4], agents[5]}, agents[2], agents[3]
+	w.expect(trusted...)
+	w.expect(silent)
+	events := collectEvents(trusted[1], eventbus.FilterTypes(eventbus.User), nil)
+	w.partition(func(i int) bool { return i == 3 || i == 4 })
+	w.pass(cutFor)
+	var link sync.WaitGroup
+	link.Go(func() {
+		// The last query of the check is lost, but the first packet with the new key is not.
+		time.Sleep(lockOutAttempts*namedTimeout - 10*time.Millisecond + delay)
+		w.partition(nil)
+	})
+	testutil.WantEqual(w.t, "removed", w.lockOut(trusted[0], "n3", "n4").Failed, []string{"n3", "n4"})
+	testutil.Require(w.t, excluded.UserEvent(w.t.Context(), "late", nil, false))
+	link.Wait()
+	for i := range 100 { // each change of a tag is an alive message
+		testutil.Require(w.t, trusted[i%len(trusted)].SetTags(w.t.Context(), map[string]string{"n": fmt.Sprint(i)}))
+		w.pass(2 * time.Second)
+	}
+	w.wantOnlyKey('a', silent, excluded)
+	w.wantKnown(trusted...)
+	testutil.Want(w.t, "events", len(events.all()), 0)
+}
+
+func TestMemberThatIsResetAfterALockOutGetsGossip(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		trusted, excluded := w.expectingCluster(3)
+		_ = excluded.Shutdown()
+		w.lockOut(trusted[0], "n3")
+		reset := w.start(3, w.withNewKey)
+		w.join(reset, addr(1).String())
+		w.pass(2 * time.Second)
+		testutil.Require(t, trusted[1].SetTags(t.Context(), map[string]string{"role": "web"}))
+		w.pass(time.Second)
+		testutil.Want(t, "the role of n2", membership.FindMember(reset.View(), "n2").Tags["role"], "web")
+	})
+}
+
+func TestManyMembersThatHaveLeftAreNotPruned(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		trusted, _ := w.expectingCluster(3)
+		for i := range leftPrunedMax + 1 {
+			gone := w.start(10+i, w.withOldKey)
+			w.join(gone, addr(1).String())
+			testutil.Require(t, gone.Leave(t.Context()))
+			_ = gone.Shutdown()
+		}
+		w.pass(5 * time.Second)
+		r := w.lockOut(trusted[0], "n3")
+		testutil.WantEqual(t, "removed", slices.Concat(r.Failed, r.Left), []string{"n3"})
+		testutil.Want(t, "members that stay listed", r.Unnamed, leftPrunedMax+1)
+		w.pass(10 * time.Second)
+		testutil.Want(t, "members", len(trusted[0].View().Known()), len(trusted)+r.Unnamed)
 	})
 }

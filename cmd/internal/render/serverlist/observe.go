@@ -93,7 +93,7 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 	case e == nil && !hasService:
 		// Most members do not offer the service, and the log must not name each of them.
 		return server, ""
-	case v.isLockingOut(now, m):
+	case v.isLockingOut(now, m), e != nil && v.hasLeftBeforeSwitch(m, e.Seen):
 		return server, reasonLockedOut
 	case !hasService:
 		return e.Server, "it no longer has the tag " + servicetag.Name(l.Service).PortKey()

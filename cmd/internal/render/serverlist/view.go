@@ -106,6 +106,12 @@ func (v View) isLockingOut(now time.Time, m Member) bool {
 	return m.Status == "leaving" && v.Removed[m.Name] && v.isNearSwitch(now)
 }
 
+// hasLeftBeforeSwitch reports whether m, last seen alive at the given time, lacks the new key of a
+// lock-out. If many members have left, the switch does not prune them.
+func (v View) hasLeftBeforeSwitch(m Member, seen time.Time) bool {
+	return m.Status == "left" && seen.Before(v.KeySwitchedAt)
+}
+
 // provesPrune reports whether a member that is not in Members must have been pruned after it was
 // seen. The cluster has watched since before that time, so the agent would otherwise list the
 // member as failed or left.

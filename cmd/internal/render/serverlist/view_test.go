@@ -82,3 +82,16 @@ func TestRestartDoesNotDropServersThatWereSeenToGo(t *testing.T) {
 	listed := restore(t, l).Update(start.Add(time.Minute), watched("c", -time.Hour)).Listed
 	testutil.WantEqual(t, "servers", namesOf(listed), []string{"a", "b", "c"})
 }
+
+// Without the switch, a and b would stay listed, because they outnumber c.
+func TestServersThatLeftBeforeALockOutAreNeverKept(t *testing.T) {
+	for switchedAfter, want := range map[time.Duration]string{time.Second: "c", -time.Second: "a b c"} {
+		l := &List{Service: "http"}
+		l.Update(start, parseView("a b c"))
+		v := parseView("a,left b,left c")
+		v.KeySwitchedAt = start.Add(switchedAfter)
+		listed := l.Update(start.Add(2*time.Second), v).Listed
+		testutil.Want(t, "servers", strings.Join(namesOf(listed), " "), want)
+		testutil.Want(t, "the last list", strings.Join(namesOf(l.Last), " "), want)
+	}
+}
