@@ -61,6 +61,33 @@ func TestGuideLocksOutARunningServer(t *testing.T) {
 	})
 }
 
+// The full disk is that of lb1, which also runs the switch.
+func TestLockOutFinishesDespiteAFullDisk(t *testing.T) {
+	s := newSite(t, "lb1", "web1", "web2")
+	const dirs = "for dir in /etc/serf /var/lib/serf; do "
+	s.play("")
+	oldKey := s.on("lb1", "cat /etc/serf/gossip.key")
+	s.on("lb1", "systemctl stop serf; "+dirs+`cp -a $dir $dir.copy; mount -t tmpfs -o size=4m none $dir; cp -aT $dir.copy $dir; done
+		systemctl start serf`)
+	s.awaitAlive("lb1", "lb1 web1 web2")
+	s.on("lb1", dirs+"! cat /dev/zero >$dir/filler; done")
+	s.edit("\n    web2:", "")
+
+	s.fails("-e serf_lock_out=web2", "Locked out and removed: web2", "has not stored the new key", "without serf_lock_out")
+	newKey := s.on("web1", "cat /etc/serf/gossip.key")
+	s.lacks(newKey, oldKey)
+	s.wants(s.on("lb1", "serf keys -list"), strings.TrimSpace(newKey)+"  [2/2]")
+	s.lacks(s.on("lb1 web1", "serf members"), "web2")
+
+	s.on("lb1", dirs+"rm $dir/filler; done")
+	s.await("lb1", "grep -F "+strings.TrimSpace(newKey)+" /var/lib/serf/keyring.json")
+	s.play("")
+	s.on("lb1", "systemctl restart serf")
+	s.awaitAlive("lb1", "lb1 web1")
+	s.wants(s.on("lb1", "serf keys -list"), strings.TrimSpace(newKey)+"  [2/2]")
+	s.wants(s.on("web2", "! serf join lb1 web1"), "decrypt")
+}
+
 // lockOutWithPlaybook runs the guide's command for web3, which has the address, and returns the new
 // key.
 func (s *site) lockOutWithPlaybook(address string) (newKey string) {
