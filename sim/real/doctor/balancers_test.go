@@ -112,6 +112,8 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			w.diagnoseQuickly(s.lb, "^warn render: no server for http is up", "^warn service: ",
 				`^warn render: .* has no servers yet.* release the first version; if the list is really .* write service "http" "optional".* for nginx`)
 			w.follow("release a version that works, or fix the service")
+			w.diagnoseQuickly(s.web, "^warn release: no server knows the wanted version of http, so ", "^warn service: other members")
+			w.follow("release again with serf release -service=http VERSION")
 			s.release("v1", 0, released)
 			s.awaitMembers(2, "-tag=port_http=80")
 			s.release("v2", 0, released)

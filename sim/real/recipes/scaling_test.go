@@ -4,6 +4,7 @@ package recipes
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -60,12 +61,48 @@ func testAutoscaling(s *site) {
 	w.checkSocketAndToken()
 }
 
+func testGroupOfOneServer(s *site) {
+	w := scalingSite{wholeSite: &wholeSite{site: s}}
+	lb := s.newBalancer("lb1", nginxRecipe)
+	w.balancers = []*balancer{lb}
+	w.ci = s.newHost("ci")
+	w.signer = w.ci.sh(s.printed(deployRecipe, "ssh-keygen"))
+	w.serveArchives()
+	w.publishReleases()
+	w.ci.sh("cp /srv/v2.tar.gz /srv/v1.2.3.tar.gz")
+	web1 := w.newServer("web1")
+	s.start([]*host{web1})
+	lb.enable()
+	lb.awaitList(web1)
+	job := withoutWaits(s.printed(s.heading, "serf release -identity"))
+	w.runJob(job, 0)
+	w.ci.await("serf members -tag release_http=v1.2.3", "web1")
+
+	web1.destroy()
+	web2 := w.launch("web2")
+	list := s.block(s.heading, "serf release -list")
+	w.ci.await("exec 2>&1; "+list.text, "^"+regexp.QuoteMeta(list.output)+"$")
+	doctor := "serf doctor 2>&1 || true"
+	web2.await(doctor, `(?s)no server knows the wanted version of http \(web1 last had v1.2.3\).*serf release -service=http VERSION`)
+	if output := web2.sh(doctor); strings.Contains(output, "fix the service or its check") {
+		s.Errorf("doctor blames the check:\n%s", output)
+	}
+
+	w.ci.sh("serf force-leave -prune web1")
+	w.ci.await(list.text+"\n", `^No server reports.*\nweb2 .*\n`)
+	// The command of the message has no -min-up.
+	w.runJob(strings.Replace(job, " -min-up=0", " -dry-run", 1), 0)
+	w.runJob(job, 0, "Released v1.2.3 on 1 of 1 server")
+	lb.await("curl -sS 127.0.0.1", `^web2 .*/v1.2.3$`)
+	web2.await(doctor, "the wanted version v1.2.3 is installed")
+}
+
 // launch starts a host from the image.
 func (w scalingSite) launch(name string) *host {
 	w.Helper()
 	h := w.newServer(name)
 	h.sh("rm -r /srv/current /srv/releases")
-	h.shWithAgentUnit(w.printed(w.heading, "echo"))
+	h.shWithAgentUnit(w.printed(scalingRecipe, "echo"))
 	h.MustStart(w)
 	return h
 }

@@ -41,6 +41,28 @@ func Uncommitted(o releasecmd.Overview) (all []Line) {
 	return all
 }
 
+// LostVersion returns the line of "serf release -list" for a new server that has no other to learn
+// the wanted version from. It returns none while a server that is alive has not replied.
+func LostVersion(o releasecmd.Overview, service string) []Line {
+	mayKnow := func(s wire.ReleaseStatus) bool {
+		hasDeparted := s.State == stateLeft || s.Error == release.DetailFailed
+		return s.Wanted != "" || s.Behind || (!HasReplied(s) && !hasDeparted && !s.NoReleases)
+	}
+	// Before its first release, a site serves a version that was installed by other means.
+	lacksVersion := func(s wire.ReleaseStatus) bool {
+		return HasReplied(s) && s.Version == "" && (s.State == stateDown || o.LastVersions != "")
+	}
+	if o.Running != nil || slices.ContainsFunc(o.Servers, mayKnow) || !slices.ContainsFunc(o.Servers, lacksVersion) {
+		return nil
+	}
+	last := ""
+	if o.LastVersions != "" {
+		last = " (" + o.LastVersions + ")"
+	}
+	return lines(linef("No server knows the wanted version of %s%s; release again with serf release %s VERSION",
+		service, last, Flag{"service", service}))
+}
+
 // The marks of a version that a rollback has replaced. The second is for the older half of a full
 // history, which may have lost the entry that tells a rollback from a second try.
 const (

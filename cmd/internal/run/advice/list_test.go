@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"serf/cmd/internal/run/release"
+	"serf/cmd/internal/run/releasecmd"
+	"serf/cmd/internal/run/wire"
 	"serf/sim/testutil"
 )
 
@@ -70,5 +72,32 @@ func TestMarksAgreeWithTheRuleOfRollbacks(t *testing.T) {
 		for i, word := range words[:len(words)-1] {
 			testutil.Want(t, word+" in "+line, isFollowedByRollback(history, i+1), strings.HasSuffix(word, "*"))
 		}
+	}
+}
+
+func TestListSaysWhenNoServerKnowsTheWantedVersion(t *testing.T) {
+	type servers = []wire.ReleaseStatus
+	const lost, remedy = "No server knows the wanted version of http", "; release again with serf release -service=http VERSION"
+	dead := wire.ReleaseStatus{State: stateUnreachable, Error: release.DetailFailed}
+	empty, serving := wire.ReleaseStatus{State: stateDown}, wire.ReleaseStatus{State: "serving"}
+	const last = "web1 last had v1"
+	for name, c := range map[string]struct {
+		overview releasecmd.Overview
+		want     string
+	}{
+		"the old server has failed":  {releasecmd.Overview{Servers: servers{dead, empty}, LastVersions: last}, lost + " (" + last + ")" + remedy},
+		"the image has some version": {releasecmd.Overview{Servers: servers{dead, serving}, LastVersions: last}, lost + " (" + last + ")" + remedy},
+		"the old server was pruned":  {releasecmd.Overview{Servers: servers{empty}}, lost + remedy},
+		"a site without releases":    {releasecmd.Overview{Servers: servers{serving}}, ""},
+		"no new server":              {releasecmd.Overview{Servers: servers{dead}, LastVersions: last}, ""},
+		"another server knows it":    {releasecmd.Overview{Servers: servers{empty, {State: "serving", Wanted: "v1"}}}, ""},
+		"another server is silent":   {releasecmd.Overview{Servers: servers{empty, {State: stateUnreachable}}}, ""},
+		"a release is in progress":   {releasecmd.Overview{Servers: servers{empty}, Running: new(releasecmd.RunningRelease)}, ""},
+	} {
+		got := ""
+		for _, line := range LostVersion(c.overview, "http") {
+			got += line.String()
+		}
+		testutil.Want(t, name, got, c.want)
 	}
 }

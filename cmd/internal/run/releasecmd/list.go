@@ -29,6 +29,8 @@ type Overview struct {
 	// Outlook has a sentence for each version that servers have without a commit, by that version.
 	// It says what the servers will do, and when. It is empty while a command is still installing.
 	Outlook map[string]string
+	// LastVersions is the result of [wire.LastVersions].
+	LastVersions string
 }
 
 // WantedVersion is a version that is or was committed.
@@ -60,6 +62,8 @@ func (r Release) Overview(ctx context.Context) (Overview, error) {
 type siteStatus struct {
 	servers  []wire.ReleaseStatus       // sorted by name
 	statuses map[string]*release.Status // of the servers that have replied
+	// lastVersions is the result of wire.LastVersions.
+	lastVersions string
 }
 
 func (r Release) askServers(ctx context.Context) (s siteStatus, _ error) {
@@ -73,6 +77,7 @@ func (r Release) askServers(ctx context.Context) (s siteStatus, _ error) {
 	if err != nil {
 		return s, err
 	}
+	s.lastVersions = wire.LastVersions(list, r.Service)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	s.statuses = make(map[string]*release.Status)
@@ -125,7 +130,7 @@ func (r Release) describeServer(ctx context.Context, c *caller.Caller, name stri
 }
 
 func (s siteStatus) overview(now time.Time) Overview {
-	o := Overview{Servers: s.servers}
+	o := Overview{Servers: s.servers, LastVersions: s.lastVersions}
 	history, wanted := historyOf(s.statuses), s.wanted()
 	for _, name := range slices.Sorted(maps.Keys(s.statuses)) {
 		status := s.statuses[name]
