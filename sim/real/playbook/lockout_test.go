@@ -79,7 +79,7 @@ func TestLockOutFinishesDespiteAFullDisk(t *testing.T) {
 	s.wants(s.on("lb1", "serf keys -list"), strings.TrimSpace(newKey)+"  [2/2]")
 	s.lacks(s.on("lb1 web1", "serf members"), "web2")
 
-	s.on("lb1", dirs+"rm $dir/filler; done")
+	s.on("lb1", dirs+"rm $dir/filler; mount -o remount,size=2g $dir; done") // doctor wants some room
 	s.await("lb1", "grep -F "+strings.TrimSpace(newKey)+" /var/lib/serf/keyring.json")
 	s.play("")
 	s.on("lb1", "systemctl restart serf")

@@ -82,7 +82,10 @@ func lockOut(t *testing.T, trusted []*process.Agent, excluded ...string) {
 	for _, name := range excluded {
 		flags = append(flags, "-without="+name)
 	}
-	trusted[0].MustRun(t, "keys", flags...)
+	// The status is 1 without keyring files, because a restart would undo the switch.
+	if r := trusted[0].Run(t, "keys", flags...); !strings.Contains(r.Stdout, "the switch is complete") {
+		t.Fatalf("got %+v", r)
+	}
 }
 
 func TestLoadBalancerThatMissedALockOutDropsItsServers(t *testing.T) {
