@@ -41,7 +41,7 @@ func (f *aliveFilter) observe(now time.Time, view *membership.View) {
 	case view != f.view:
 		f.view = view
 		f.alive = make(map[netip.AddrPort]bool)
-		for _, m := range view.Members {
+		for _, m := range view.Known() {
 			if m.Status == StatusAlive {
 				f.alive[m.Addr] = true
 			}

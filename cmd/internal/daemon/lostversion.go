@@ -57,7 +57,7 @@ func cannotLearnVersion(r wire.ReleaseStatus, view agent.RatedView) bool {
 		return false
 	}
 	key := servicetag.Name(r.Service).VersionKey()
-	return !slices.ContainsFunc(view.Members, func(m *agent.Member) bool {
+	return !slices.ContainsFunc(view.Known(), func(m *agent.Member) bool {
 		return m.Status == agent.StatusAlive && m.Tags[key] != ""
 	})
 }
