@@ -2,11 +2,13 @@ package daemon
 
 import (
 	"slices"
+	"strings"
 
 	"serf/agent"
 	"serf/agent/doctor"
 	"serf/agent/shared/servicetag"
 	"serf/cmd/internal/daemon/check"
+	"serf/cmd/internal/run/release"
 	"serf/cmd/internal/run/wire"
 )
 
@@ -27,7 +29,8 @@ func serverChecks(services []check.Status, releases []wire.ReleaseStatus, view a
 			continue
 		}
 		s := services[i]
-		lastVersions := wire.LastVersions(asServers(view.Known(), r.Service), r.Service)
+		servers := asServers(view.Known(), r.Service)
+		lastVersions := wire.LastVersions(servers, r.Service)
 		// A service that has worked was installed by other means, and may have crashed since.
 		awaitsInstall := s.IsDown() && s.PassedAt.IsZero() && s.Drain == ""
 		if lastVersions == "" && !awaitsInstall {
@@ -41,7 +44,11 @@ func serverChecks(services []check.Status, releases []wire.ReleaseStatus, view a
 			text += ", so this server has not installed any, and is reported as down: " + s.Reason
 			services = slices.Delete(slices.Clone(services), i, i+1)
 		}
-		remedy := "release again with serf release -service=" + r.Service + " VERSION"
+		flags := []string{"-service=" + r.Service}
+		if awaitsInstall && countAlive(servers, r.Service) <= 1 {
+			flags = append(flags, "-min-up=0") // the only server needs it, and serves nothing yet
+		}
+		remedy := "release again with serf release " + strings.Join(flags, " ") + " VERSION"
 		lost = append(lost, doctor.Check{ID: "release", Result: doctor.Warn, Text: text, Remedy: remedy})
 		releases = slices.DeleteFunc(slices.Clone(releases), func(other wire.ReleaseStatus) bool { return other.Service == r.Service })
 	}
@@ -70,4 +77,13 @@ func asServers(members []*agent.Member, service string) (servers []wire.Member) 
 		}
 	}
 	return servers
+}
+
+func countAlive(servers []wire.Member, service string) (n int) {
+	for _, m := range servers {
+		if wire.AsServer(m, service).Presence == release.Alive {
+			n++
+		}
+	}
+	return n
 }

@@ -17,6 +17,7 @@ func TestNewServerWithoutAnotherIsToldToRelease(t *testing.T) {
 		lost   = "no server knows the wanted version of http"
 		down   = ", so this server has not installed any, and is reported as down: status 502"
 		remedy = " => release again with serf release -service=http VERSION"
+		alone  = " => release again with serf release -service=http -min-up=0 VERSION"
 		blamed = "http is reported as down: status 502 => fix the service or its check"
 	)
 	server := func(name string, status agent.Status, version string) *agent.Member {
@@ -33,16 +34,17 @@ func TestNewServerWithoutAnotherIsToldToRelease(t *testing.T) {
 		quality agent.ViewQuality
 		want    string
 	}{
-		"the old server has failed":  {service: empty, others: []*agent.Member{dead}, want: lost + " (web1 last had v1)" + down + remedy},
-		"the old server was pruned":  {service: empty, want: lost + down + remedy},
+		"the old server has failed":  {service: empty, others: []*agent.Member{dead}, want: lost + " (web1 last had v1)" + down + alone},
+		"the old server was pruned":  {service: empty, want: lost + down + alone},
 		"the image has some version": {service: serving, others: []*agent.Member{dead}, want: lost + " (web1 last had v1)" + remedy},
 		"the old servers differ": {
-			service: empty, want: lost + " (web1 last had v1, web3 last had v2)" + down + remedy,
+			service: empty, want: lost + " (web1 last had v1, web3 last had v2)" + down + alone,
 			others: []*agent.Member{
 				dead, server("web2", agent.StatusLeft, "v1"), server("web3", agent.StatusLeft, "v2"),
 				server("web4", agent.StatusFailed, "unfinished"), server("web5", agent.StatusFailed, "\x1b"),
 			},
 		},
+		"two new servers":              {service: empty, others: []*agent.Member{server("web2", agent.StatusAlive, ""), server("web3", agent.StatusAlive, "")}, want: lost + down + remedy},
 		"another server is alive":      {service: empty, others: []*agent.Member{dead, server("web2", agent.StatusAlive, "v1")}, want: blamed},
 		"the agent has not joined":     {service: empty, quality: agent.ViewJoining, want: blamed},
 		"it knows the version":         {service: empty, wanted: "v1", others: []*agent.Member{dead}, want: blamed},

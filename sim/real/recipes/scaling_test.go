@@ -74,6 +74,7 @@ func testGroupOfOneServer(s *site) {
 	s.start([]*host{web1})
 	lb.enable()
 	lb.awaitList(web1)
+	web1.sh("rm -r /srv/releases/v1.2.3") // its archive has other files
 	job := withoutWaits(s.printed(s.heading, "serf release -identity"))
 	w.runJob(job, 0)
 	w.ci.await("serf members -tag release_http=v1.2.3", "web1")
@@ -83,18 +84,20 @@ func testGroupOfOneServer(s *site) {
 	list := s.block(s.heading, "serf release -list")
 	w.ci.await("exec 2>&1; "+list.text, "^"+regexp.QuoteMeta(list.output)+"$")
 	doctor := "serf doctor 2>&1 || true"
-	web2.await(doctor, `(?s)no server knows the wanted version of http \(web1 last had v1.2.3\).*serf release -service=http VERSION`)
+	web2.await(doctor, `(?s)no server knows the wanted version of http \(web1 last had v1.2.3\).*serf release -service=http -min-up=0 VERSION`)
 	if output := web2.sh(doctor); strings.Contains(output, "fix the service or its check") {
 		s.Errorf("doctor blames the check:\n%s", output)
 	}
 
-	w.ci.sh("serf force-leave -prune web1")
-	w.ci.await(list.text+"\n", `^No server reports.*\nweb2 .*\n`)
-	// The command of the message has no -min-up.
-	w.runJob(strings.Replace(job, " -min-up=0", " -dry-run", 1), 0)
-	w.runJob(job, 0, "Released v1.2.3 on 1 of 1 server")
+	w.runJob(job, 3, "web1")
 	lb.await("curl -sS 127.0.0.1", `^web2 .*/v1.2.3$`)
 	web2.await(doctor, "the wanted version v1.2.3 is installed")
+
+	w.ci.sh("serf force-leave -prune web1")
+	for _, h := range []*host{w.ci, web2} {
+		h.await("serf members -remembered -name=web1 | wc -w", "^0\n")
+	}
+	w.runJob(job, 0)
 }
 
 // launch starts a host from the image.

@@ -59,8 +59,12 @@ func LostVersion(o releasecmd.Overview, service string) []Line {
 	if o.LastVersions != "" {
 		last = " (" + o.LastVersions + ")"
 	}
-	return lines(linef("No server knows the wanted version of %s%s; release again with serf release %s VERSION",
-		service, last, Flag{"service", service}))
+	flags := Flag{"service", service}.String()
+	alive := slices.DeleteFunc(slices.Clone(o.Servers), func(s wire.ReleaseStatus) bool { return !HasReplied(s) })
+	if len(alive) == 1 && alive[0].State == stateDown {
+		flags += " -min-up=0" // the only server needs it, and serves nothing yet
+	}
+	return lines(linef("No server knows the wanted version of %s%s; release again with serf release %s VERSION", service, last, flags))
 }
 
 // The marks of a version that a rollback has replaced. The second is for the older half of a full

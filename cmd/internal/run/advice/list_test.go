@@ -78,6 +78,7 @@ func TestMarksAgreeWithTheRuleOfRollbacks(t *testing.T) {
 func TestListSaysWhenNoServerKnowsTheWantedVersion(t *testing.T) {
 	type servers = []wire.ReleaseStatus
 	const lost, remedy = "No server knows the wanted version of http", "; release again with serf release -service=http VERSION"
+	const alone = "; release again with serf release -service=http -min-up=0 VERSION"
 	dead := wire.ReleaseStatus{State: stateUnreachable, Error: release.DetailFailed}
 	empty, serving := wire.ReleaseStatus{State: stateDown}, wire.ReleaseStatus{State: "serving"}
 	const last = "web1 last had v1"
@@ -85,9 +86,10 @@ func TestListSaysWhenNoServerKnowsTheWantedVersion(t *testing.T) {
 		overview releasecmd.Overview
 		want     string
 	}{
-		"the old server has failed":  {releasecmd.Overview{Servers: servers{dead, empty}, LastVersions: last}, lost + " (" + last + ")" + remedy},
+		"the old server has failed":  {releasecmd.Overview{Servers: servers{dead, empty}, LastVersions: last}, lost + " (" + last + ")" + alone},
 		"the image has some version": {releasecmd.Overview{Servers: servers{dead, serving}, LastVersions: last}, lost + " (" + last + ")" + remedy},
-		"the old server was pruned":  {releasecmd.Overview{Servers: servers{empty}}, lost + remedy},
+		"the old server was pruned":  {releasecmd.Overview{Servers: servers{empty}}, lost + alone},
+		"two new servers":            {releasecmd.Overview{Servers: servers{empty, empty}}, lost + remedy},
 		"a site without releases":    {releasecmd.Overview{Servers: servers{serving}}, ""},
 		"no new server":              {releasecmd.Overview{Servers: servers{dead}, LastVersions: last}, ""},
 		"another server knows it":    {releasecmd.Overview{Servers: servers{empty, {State: "serving", Wanted: "v1"}}}, ""},
