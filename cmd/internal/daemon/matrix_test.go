@@ -146,7 +146,10 @@ var releaseSituations = []matrixSituation{
 	row("release-crash", func(s *matrixSite) { s.rejects("crashes", 1) }),
 	row("release-hang", func(s *matrixSite) { s.rejects("hangs", 1) }).only(runsCode),
 	row("release-500-later", func(s *matrixSite) { s.rejects("fails-later", 2) }).only(runsCode),
-	row("release-hang-after-trial", func(s *matrixSite) { s.undoesWithin("hangs-later", 18*second) }).only(runsCode),
+	row("release-hang-after-trial", func(s *matrixSite) { s.undoesWithin("hangs-later", 18*second) }).
+		only(func(s siteSetup) bool { return runsCode(s) && !hasScript(s) }),
+	// A script does not show whether a queue moves, so each undo waits for one.
+	row("script+release-hang-after-trial", func(s *matrixSite) { s.undoesWithin("hangs-later", 90*second) }).only(hasScript),
 	row("login+release-404", func(s *matrixSite) { s.rejects("lacks-page", 1) }).only(redirects).with(siteQuirks{hasLogin: true}),
 	row("slow-page+release-404", func(s *matrixSite) { s.rejects("lacks-page", 1) }).
 		only(redirects).with(siteQuirks{pageTime: 2500 * time.Millisecond}),
