@@ -38,7 +38,7 @@ func (a *agentProcess) localFindings() []doctor.Check {
 	if len(view.Private) > 0 { // as after a restart while all other hosts are down
 		members = slices.Concat(members, view.Private)
 	}
-	return slices.Concat(serviceChecks(a.checks.Statuses()), redirectChecks(a.checks), releaseChecks(releases),
+	return slices.Concat(a.serverFindings(releases), redirectChecks(a.checks),
 		versionTagChecks(releases, view.Local.Tags), a.rendered.checks(), a.rendered.tagChecks(view.Local.Tags, members),
 		valueChecks(a.values.Status()))
 }
