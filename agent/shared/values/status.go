@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"serf/agent/journal"
 	"serf/eventbus"
@@ -14,8 +15,14 @@ import (
 
 // This file shows what a Store does: in its status, in the log and in events.
 
-// summaryNamesMax is the number of names in the summary of an event.
-const summaryNamesMax = 3
+const (
+	// summaryNamesMax is the number of names in the summary of an event, and summaryRunesMax the
+	// length of each text.
+	summaryNamesMax = 3
+	summaryRunesMax = 80
+	// lateAfter is the age from which the summary says when a change was made.
+	lateAfter = time.Minute
+)
 
 // Status is the state of a Store.
 type Status struct {
@@ -80,33 +87,66 @@ func describeChange(name string, c valuetable.Change) string {
 // record logs each name that a new table has changed. All of them make one event, so that an import
 // does not displace the other recent events.
 func (s *Store) record(changes map[string]valuetable.Change) {
-	if len(changes) == 0 {
-		return
-	}
 	s.counters.changes.Add(uint64(len(changes)))
+	news := make(map[string]valuetable.Change)
+	for _, name := range slices.Sorted(maps.Keys(changes)) {
+		c := changes[name]
+		s.cfg.Log.Printf(journal.Info, component, "%s%s", describeChange(name, c), s.lateNote(c))
+		// An agent without a file receives all values at its start. An event would blame their
+		// authors for a change at that time.
+		isFirstCopy := !s.hadFile && !s.current.isSet() && c.Previous == "" && s.precedesStart(c)
+		if !isFirstCopy {
+			news[name] = c
+		}
+	}
+	if len(news) > 0 {
+		s.cfg.Link.Record(s.eventOf(news))
+	}
+}
+
+// precedesStart reports whether c was made before this agent started. Time has only whole seconds,
+// and Stamp can be ahead of all clocks, so either one is proof.
+func (s *Store) precedesStart(c valuetable.Change) bool {
+	start := time.Now().Add(-time.Since(s.openedAt)) // the clock may have been set since
+	return (c.Time > 0 && c.Time < start.Unix()) || c.Stamp < start.UnixMilli()
+}
+
+// lateNote returns a remark with the time of a change that this agent has missed, as while it was
+// stopped or cut off. It returns "" for other changes.
+func (s *Store) lateNote(c valuetable.Change) string {
+	madeAt := time.Unix(c.Time, 0)
+	if c.Time == 0 || (!s.precedesStart(c) && time.Since(madeAt) < lateAfter) {
+		return ""
+	}
+	return " (changed earlier, at " + madeAt.UTC().Format(time.RFC3339) + ")"
+}
+
+// eventOf returns the event for changes, which must not be empty.
+func (s *Store) eventOf(changes map[string]valuetable.Change) eventbus.Event {
 	names := slices.Sorted(maps.Keys(changes))
 	var authors []string
-	for _, name := range names {
-		c := changes[name]
-		authors = append(authors, Author(c))
-		s.cfg.Log.Printf(journal.Info, component, "%s", describeChange(name, c))
+	for _, c := range changes {
+		authors = append(authors, Author(c)+s.lateNote(c))
 	}
 	slices.Sort(authors)
 	plain := func(text string) string { return text }
 	quoted := func(name string) string {
-		if changes[name].Value == "" {
+		switch text := []rune(changes[name].Value); {
+		case len(text) == 0:
 			return "deleted"
+		case len(text) > summaryRunesMax:
+			return fmt.Sprintf("%q…", string(text[:summaryRunesMax]))
 		}
-		return fmt.Sprintf("%.80q", changes[name].Value)
+		return fmt.Sprintf("%q", changes[name].Value)
 	}
 	summary := journal.JoinFirst(names, summaryNamesMax, quoted, ", ", " ") + " by " +
 		journal.JoinFirst(slices.Compact(authors), summaryNamesMax, plain, ", ", " ")
-	s.cfg.Link.Record(eventbus.Event{
+	return eventbus.Event{
 		Type:    eventbus.ValueChanged,
 		Name:    journal.JoinFirst(names, summaryNamesMax, plain, ", ", " "),
 		Payload: []byte(summary),
 		Changes: changes,
-	})
+	}
 }
 
 // Author returns the user and the member that made a change, as printable text.
