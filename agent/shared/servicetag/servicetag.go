@@ -14,6 +14,7 @@
 //	reverting_NAME=VERSION   the version that has failed, while the server reverts
 //	failed_NAME=VERSION      the last release has failed on this server
 //	undone_NAME=VERSION      the last release was installed on this server, and then undone
+//	uncommitted_NAME=STATE   the installed version is not committed; see Installed and Interrupted
 //	lists_NAME=FILE          a load balancer confirms the drains of releases for its list in FILE
 //
 // Only a port makes a service, because users have tags such as down_reason=none. A port is a
@@ -43,7 +44,13 @@ const (
 	installPrefix = "installing_"
 	failedPrefix  = "failed_"
 	undonePrefix  = "undone_"
+
+	uncommittedPrefix = "uncommitted_"
 )
+
+// These are the values of uncommitted_NAME. Interrupted means that the version has a lease, and that
+// its command has ended or is silent.
+const Installed, Interrupted = "installed", "interrupted"
 
 // These are the values of deploying_NAME during an install. A server that is held may pass its
 // check with a version that must get no requests.
@@ -82,6 +89,9 @@ func (n Name) FailedKey() string { return failedPrefix + string(n) }
 // UndoneKey returns undone_NAME.
 func (n Name) UndoneKey() string { return undonePrefix + string(n) }
 
+// UncommittedKey returns uncommitted_NAME.
+func (n Name) UncommittedKey() string { return uncommittedPrefix + string(n) }
+
 // ListsKey returns lists_NAME.
 func (n Name) ListsKey() string { return listsPrefix + string(n) }
 
@@ -109,10 +119,11 @@ func IsOutKey(key string) bool {
 	return strings.HasPrefix(key, downPrefix) || strings.HasPrefix(key, drainPrefix) || strings.HasPrefix(key, deployPrefix)
 }
 
-// IsProgressKey reports whether key has the form installing_NAME, failed_NAME or undone_NAME.
+// IsProgressKey reports whether key has the form installing_NAME, failed_NAME, undone_NAME or
+// uncommitted_NAME.
 func IsProgressKey(key string) bool {
 	return strings.HasPrefix(key, installPrefix) || strings.HasPrefix(key, failedPrefix) ||
-		strings.HasPrefix(key, undonePrefix)
+		strings.HasPrefix(key, undonePrefix) || strings.HasPrefix(key, uncommittedPrefix)
 }
 
 func cut(key, prefix string) (name string, ok bool) {
@@ -230,7 +241,12 @@ func (t Tags) Service(name string) Service {
 }
 
 // Progress holds the versions in the tags installing_NAME, failed_NAME and undone_NAME.
-type Progress struct{ Installing, Failed, Undone string }
+type Progress struct {
+	Installing, Failed, Undone string
+	// Uncommitted is the installed version if the tag uncommitted_NAME has one of its two values.
+	// Interrupted is that version only if the value is Interrupted.
+	Uncommitted, Interrupted string
+}
 
 // Progress returns how far the last release of a service has come on the member.
 func (t Tags) Progress(name string) Progress {
@@ -240,6 +256,12 @@ func (t Tags) Progress(name string) Progress {
 	if t[n.VersionKey()] != "" {
 		p.Failed = t[n.FailedKey()]
 		p.Undone = t[n.UndoneKey()]
+	}
+	switch version := t[n.VersionKey()]; t[n.UncommittedKey()] {
+	case Installed:
+		p.Uncommitted = version
+	case Interrupted:
+		p.Uncommitted, p.Interrupted = version, version
 	}
 	return p
 }

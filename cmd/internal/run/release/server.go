@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"serf/agent/shared/servicetag"
 	"serf/cmd/internal/daemon/check/attempt"
 )
 
@@ -40,6 +41,9 @@ type Announcement struct {
 	Installing string
 	// Failed and Undone are for the tags failed_NAME and undone_NAME. See Setback.
 	Failed, Undone string
+	// IsUncommitted and IsInterrupted are for the tag uncommitted_NAME. The second reports that
+	// Version has a lease which no command renews.
+	IsUncommitted, IsInterrupted bool
 	// Drained announces the service as down. Afterwards it stays down until an attempt passes.
 	Drained bool
 	// Deploying explains a service that is down with the tag deploying_NAME.
@@ -47,6 +51,17 @@ type Announcement struct {
 	Held      bool // it installs, and must get no requests even if it passes its check
 	// Watched repeats the check quickly.
 	Watched bool
+}
+
+// UncommittedTag returns the value of the tag uncommitted_NAME, or "" for no tag.
+func (a Announcement) UncommittedTag() string {
+	switch {
+	case a.IsInterrupted:
+		return servicetag.Interrupted
+	case a.IsUncommitted:
+		return servicetag.Installed
+	}
+	return ""
 }
 
 // The reasons of the drain of an install, and of a hold.
@@ -426,6 +441,8 @@ func (s *Server) Announcement(now time.Time) Announcement {
 	} else {
 		a.Failed = setback.Version
 	}
+	a.IsUncommitted = s.state.Installed.After(s.state.Record.stamp()) && s.state.Version != s.state.wanted()
+	a.IsInterrupted = a.IsUncommitted && s.state.Leased && s.isCommandGone(now)
 	return a
 }
 

@@ -13,6 +13,8 @@ const (
 	leaseTime = time.Minute
 	// NoticeInterval is the time between two notices of a command to each server.
 	NoticeInterval = 15 * time.Second
+	// silenceMax is the time without a notice after which a command counts as gone.
+	silenceMax = 2 * NoticeInterval
 )
 
 // Purpose is why a command installs a version. It is not signed: it allows no script but that of
@@ -83,7 +85,7 @@ func (s *Server) Notify(now time.Time, n Notice) {
 	// another.
 	isNewer := heard.at.After(c.latest.at)
 	isCurrent := n.Stamp == c.latest.Stamp && !c.latest.HasEnded && (isNewer || n.HasEnded)
-	isLatestGone := c.latest.HasEnded || heard.at.Sub(c.latest.at) > 2*NoticeInterval
+	isLatestGone := c.latest.HasEnded || heard.at.Sub(c.latest.at) > silenceMax
 	if isCurrent || n.Stamp.After(c.latest.Stamp) || (isLatestGone && isNewer && n.Stamp != c.latest.Stamp) {
 		c.latest = heard
 	}
@@ -128,6 +130,14 @@ func (s *Server) leaseLeft(now time.Time) time.Duration {
 		age = min(age, now.Sub(c.at))
 	}
 	return max(0, leaseTime-age)
+}
+
+// isCommandGone reports whether the command that renews the lease has ended or is silent. It is
+// only shown to operators: the lease itself lasts longer.
+func (s *Server) isCommandGone(now time.Time) bool {
+	renewal := s.commands.renewal
+	hasEnded := renewal.HasEnded && renewal.Stamp == s.state.Installed
+	return hasEnded || s.leaseLeft(now) < leaseTime-silenceMax
 }
 
 // hasLeaseLapsed reports whether the server must give up its version.

@@ -387,3 +387,39 @@ func TestServerWithAFailedPeerIsNotAlone(t *testing.T) {
 	b.run(2 * leaseTime)
 	want(t, "the scripts", b.scripts, nil)
 }
+
+func TestServerAnnouncesAVersionWithoutACommit(t *testing.T) {
+	keepRunning := func(b *bench) {
+		for range 8 {
+			b.Notify(b.now, noticeOf(2, ForLease))
+			b.run(NoticeInterval)
+		}
+	}
+	cancel := func(b *bench) {
+		last := noticeOf(2, ForLease)
+		last.HasEnded = true
+		b.Notify(b.now, last)
+	}
+	kill := func(b *bench) { b.run(silenceMax) }
+	for name, c := range map[string]struct {
+		purpose Purpose
+		then    func(*bench)
+		want    string
+	}{
+		"running":   {ForLease, keepRunning, "installed"},
+		"killed":    {ForLease, kill, "interrupted"},
+		"cancelled": {ForLease, cancel, "interrupted"},
+		"canary":    {ForCanary, kill, "installed"},
+		"committed": {ForLease, func(b *bench) { b.Learn(b.now, &Record{Release: releaseOf(2)}) }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, installedState(1))
+			want(t, "the tag of the wanted version", b.shown.UncommittedTag(), "")
+			b.Notify(b.now, noticeOf(2, c.purpose))
+			b.install(2, c.purpose)
+			c.then(b)
+			b.run(sec)
+			want(t, "the tag", b.shown.UncommittedTag(), c.want)
+		})
+	}
+}
