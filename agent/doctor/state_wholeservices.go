@@ -36,10 +36,14 @@ func (r *run) checkOffered(s verdict.Service) {
 	r.reportFor(Warn, remedy, text, slices.Concat(s.Deploying, s.Drained)...)
 }
 
-// checkLastRelease reports a release of s that is in progress, has failed, or was undone.
+// checkLastRelease reports a release of s that is in progress, was interrupted, has failed, or was
+// undone.
 func (r *run) checkLastRelease(s verdict.Service) {
 	for _, release := range s.Installing {
 		r.ok("release", "%s", s.Describe(release))
+	}
+	for _, release := range s.Interrupted {
+		r.reportInterrupted(s, release)
 	}
 	remedy := fmt.Sprintf("run serf release -list -service=%s to see what each server is running; "+
 		"to clear this warning, release any version, even the current one; "+
@@ -57,6 +61,17 @@ func (r *run) checkLastRelease(s verdict.Service) {
 	}
 	for _, release := range s.Undone {
 		warn(release, "was undone")
+	}
+}
+
+// reportInterrupted reports a version whose command has ended or is silent, as when CI kills a job.
+func (r *run) reportInterrupted(s verdict.Service, release verdict.Release) {
+	text := fmt.Sprintf("%s %s is not committed, and its release is no longer running; it is installed on %s",
+		quote(s.Name), quote(release.Version), memberNames(release.Members))
+	remedy := fmt.Sprintf("run serf release -list -service=%s to see whether the servers will revert; "+
+		"see the manual: reference/release.md#a-release-goes-wrong", journal.ShellWord(s.Name))
+	for _, m := range release.Members {
+		r.report(releaseWarning(m, text, remedy))
 	}
 }
 

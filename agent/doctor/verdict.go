@@ -44,7 +44,7 @@ func (d *Doctor) Verdict() verdict.Verdict {
 	return m.verdict.With(slices.Concat(m.concerns, d.localConcerns(), m.ofReleases))
 }
 
-// localSummaries describes the findings with an ID, without their details.
+// localSummaries describes the findings that have no Check.Summary, by their ID.
 var localSummaries = map[string]string{
 	"service":  "a service has a problem",
 	"release":  "a release has a problem",
@@ -53,20 +53,20 @@ var localSummaries = map[string]string{
 	"values":   "its values have a problem",
 }
 
-// localConcerns returns one concern for each test that has a warning in Config.LocalFindings. Their
-// texts can quote scripts and servers, and clients that may not run a doctor can read a verdict.
+// localConcerns returns the concerns for the warnings in Config.LocalFindings. Their texts can quote
+// scripts and servers, and clients that may not run a doctor can read a verdict.
 func (d *Doctor) localConcerns() (list []verdict.Concern) {
 	if d.cfg.LocalFindings == nil {
 		return nil
 	}
 	for _, check := range d.cfg.LocalFindings() {
-		summary := cmp.Or(localSummaries[check.ID], "there is a problem")
-		if check.Code == "values-stale" {
-			// Its handlers and templates may use the address of a database that was replaced.
-			summary = "its values may be outdated"
-		}
+		summary := cmp.Or(check.Summary, localSummaries[check.ID], "there is a problem")
 		for _, c := range d.concerns([]Check{check}) {
 			c.Text = quote(c.Member) + ": " + summary
+			c.Remedy = "serf doctor on " + quote(c.Member) + " shows the details"
+			if check.Summary != "" && check.Remedy != "" {
+				c.Remedy = check.Remedy + "; " + c.Remedy
+			}
 			if !slices.Contains(list, c) {
 				list = append(list, c)
 			}
@@ -151,7 +151,7 @@ func (d *Doctor) concerns(checks []Check) (concerns []verdict.Concern) {
 			c.Member = d.cfg.Agent.Name()
 		}
 		if c.Result == Warn || c.Result == Fail {
-			concerns = append(concerns, verdict.Concern{ID: c.ID, Member: c.Member, Text: c.Text})
+			concerns = append(concerns, verdict.Concern{ID: c.ID, Member: c.Member, Text: c.Text, Remedy: c.Remedy})
 		}
 	}
 	return concerns

@@ -26,6 +26,8 @@ var siteTags = []map[string]string{
 	{"port_http": "80", "release_http": "unfinished", "installing_http": "v2"},
 	{"port_http": "80", "release_http": "v1", "failed_http": "v2"},
 	{"port_http": "80", "release_http": "v1", "undone_http": "v2"},
+	{"port_http": "80", "release_http": "v2", "uncommitted_http": "installed"},
+	{"port_http": "80", "release_http": "v2", "uncommitted_http": "interrupted"},
 }
 
 // changeSite makes one random change to the members of w. Member 0 has no service, and keeps running.
@@ -79,12 +81,35 @@ func troubleOf(members []*agent.Member) string {
 			return "a failed member"
 		case isAlive && m.Tags["failed_http"]+m.Tags["undone_http"] != "":
 			return "a failed release"
+		case isAlive && m.Tags["uncommitted_http"] == "interrupted":
+			return "an interrupted release"
 		}
 	}
 	if hasServer && !isOffered {
 		return "no server"
 	}
 	return ""
+}
+
+// checkGuidance requires that a verdict which is not OK leads to its cause and a next step, and that
+// each concern is a finding of doctor with the same remedy.
+func checkGuidance(t *testing.T, v verdict.Verdict, findings []Check) {
+	t.Helper()
+	if (v.Result == verdict.OK) != (v.Remedy == "") {
+		t.Errorf("the verdict %q has the remedy %q", v.Text, v.Remedy)
+	}
+	explains := func(c Check) bool { return (c.Result == Warn || c.Result == Fail) && c.Remedy != "" }
+	if strings.Contains(v.Remedy, "run serf doctor on this host") && !slices.ContainsFunc(findings, explains) {
+		t.Errorf("the verdict %q leads to doctor, which has no finding with a remedy", v.Text)
+	}
+	for _, concern := range v.Concerns {
+		isSame := func(c Check) bool { return explains(c) && c.Text == concern.Text && c.Remedy == concern.Remedy }
+		// The text of earlier failures has their age, and the verdict may be some seconds old.
+		isAged := concern.ID == "failures" && concern.Remedy != ""
+		if !isAged && !slices.ContainsFunc(findings, isSame) {
+			t.Errorf("doctor has no finding with the text and remedy of %+v", concern)
+		}
+	}
 }
 
 func TestVerdictIsNotOKWhileDoctorWarns(t *testing.T) {
@@ -119,11 +144,14 @@ func TestVerdictIsNotOKWhileDoctorWarns(t *testing.T) {
 				checks, err := d.Start(t.Context(), Options{Quick: true})
 				testutil.Require(t, err)
 				var warnings []string
+				var findings []Check
 				for c := range checks {
+					findings = append(findings, c)
 					if (c.Result == Warn || c.Result == Fail) && slices.Contains(strings.Fields("cluster peer failures service release render"), c.ID) {
 						warnings = append(warnings, c.Text)
 					}
 				}
+				checkGuidance(t, v, findings)
 				if v.Result == verdict.OK && len(warnings) > 0 {
 					t.Errorf("seed %d, step %d: the verdict is %q, but the doctor warns: %q", seed, step, v.Text, warnings)
 				}
@@ -133,7 +161,7 @@ func TestVerdictIsNotOKWhileDoctorWarns(t *testing.T) {
 			}
 		})
 	}
-	for _, kind := range []string{verdict.OK, verdict.Warn, verdict.Bad, "a failed member", "a failed release", "no server"} {
+	for _, kind := range []string{verdict.OK, verdict.Warn, verdict.Bad, "a failed member", "a failed release", "an interrupted release", "no server"} {
 		if results[kind] == 0 {
 			t.Errorf("got the results %v, want some of the kind %q", results, kind)
 		}
@@ -162,10 +190,11 @@ func TestVerdictNoticesAHungDeployWithoutAChange(t *testing.T) {
 func TestVerdictDoesNotQuoteLocalFindings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := agenttest.Cluster(t, 2)
-		finding := Check{ID: "release", Result: Warn, Text: "install failed: password=secret"}
+		finding := Check{ID: "release", Result: Warn, Text: "install failed: password=secret", Remedy: "unset secret"}
 		v := New(Config{Agent: w.Agents[0], LocalFindings: func() []Check { return []Check{finding, finding} }}).Verdict()
 		testutil.Want(t, "result", v.Result, verdict.Warn)
 		testutil.Want(t, "text", v.Text, "Needs attention: n0: a release has a problem")
+		testutil.Want(t, "remedy", v.Remedy, "serf doctor on n0 shows the details")
 		testutil.Want(t, "concerns", len(v.Concerns), 1)
 	})
 }
@@ -175,9 +204,10 @@ func TestVerdictNamesStaleValuesBeforeAFailedRelease(t *testing.T) {
 		w := agenttest.Cluster(t, 2)
 		testutil.Require(t, w.Agents[1].SetTags(t.Context(), siteTags[7]))
 		w.Pass(time.Minute)
-		findings := []Check{{ID: "values", Code: "values-stale", Result: Warn, Text: "it cannot fetch the values from n1"}}
+		findings := []Check{{ID: "values", Result: Warn, Text: "secret", Summary: "its values may be outdated", Remedy: "allow TCP"}}
 		v := New(Config{Agent: w.Agents[0], LocalFindings: func() []Check { return findings }}).Verdict()
 		testutil.Want(t, "text", v.Text, "Needs attention: n0: its values may be outdated (and 1 more)")
+		testutil.Want(t, "remedy", v.Remedy, "allow TCP; serf doctor on n0 shows the details")
 	})
 }
 

@@ -20,6 +20,9 @@ type Service struct {
 	// Installing holds the releases in progress. Failed holds those that have failed on a server,
 	// and Undone those that were taken back without such a server.
 	Installing, Failed, Undone []Release
+	// Uncommitted holds the versions that alive servers have installed without a commit.
+	// Interrupted holds those of them whose command has ended or is silent.
+	Uncommitted, Interrupted []Release
 
 	versions map[string]int // alive servers by their installed version
 }
@@ -108,6 +111,8 @@ func (s *Service) add(m *agent.Member) {
 	s.versions[tags[servicetag.Name(s.Name).VersionKey()]]++
 	s.Installing = withServer(s.Installing, progress.Installing, m)
 	s.Undone = withServer(s.Undone, progress.Undone, m)
+	s.Uncommitted = withServer(s.Uncommitted, progress.Uncommitted, m)
+	s.Interrupted = withServer(s.Interrupted, progress.Interrupted, m)
 }
 
 // withServer adds m to the release of version, unless version is empty.
@@ -133,7 +138,9 @@ func (s Service) IsAbandoned() bool { return s.Servers == 0 && len(s.Left) > 0 }
 
 // Describe returns a clause about r, which is one of s.Installing, such as "http v2 is being
 // released: 1 of 3 servers has it".
-func (s Service) Describe(r Release) string {
+func (s Service) Describe(r Release) string { return s.describe(r, "is being released") }
+
+func (s Service) describe(r Release, state string) string {
 	have := s.versions[r.Version]
 	servers := "servers have"
 	switch {
@@ -142,8 +149,8 @@ func (s Service) Describe(r Release) string {
 	case have == 1:
 		servers = "servers has"
 	}
-	return fmt.Sprintf("%s %s is being released: %s of %s %s it",
-		name(s.Name), name(r.Version), number(have), number(s.Servers), servers)
+	return fmt.Sprintf("%s %s %s: %s of %s %s it",
+		name(s.Name), name(r.Version), state, number(have), number(s.Servers), servers)
 }
 
 // describeReleases returns a clause about the releases in progress, or "" if there are none.
@@ -154,6 +161,22 @@ func describeReleases(services []Service) string {
 			clauses = append(clauses, s.Describe(r))
 		}
 	}
+	return firstClause(clauses)
+}
+
+// describeUncommitted returns a clause about the versions without a commit, or "" if there are
+// none. That is normal between two batches and for a canary.
+func describeUncommitted(services []Service) string {
+	var clauses []string
+	for _, s := range services {
+		for _, r := range s.Uncommitted {
+			clauses = append(clauses, s.describe(r, "is not committed"))
+		}
+	}
+	return firstClause(clauses)
+}
+
+func firstClause(clauses []string) string {
 	switch len(clauses) {
 	case 0:
 		return ""

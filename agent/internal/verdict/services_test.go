@@ -33,7 +33,9 @@ func TestVerdictNamesTheReleaseInProgress(t *testing.T) {
 		"All 3 members are alive, and http v2 is being released: 1 of 3 servers has it.": {up + "v2", installing, up + "v1", "left port_http=80"},
 		"Both members are alive, and http v2 is being released: 0 of 2 servers have it.": {installing, installing},
 		"Both members are alive, and http v2 is being released: 0 of 1 server has it.":   {"alive", installing},
-		"This agent is the only member of the cluster. No alive member offers http.":     {"alive", "left port_http=80"},
+		"Both members are alive, and http v2 is not committed: 1 of 2 servers has it.":   {up + "v2 uncommitted_http=installed", up + "v1"},
+		"Both members are alive.": {up + "v2 uncommitted_http=3", "alive port_http=80 uncommitted_http=installed"},
+		"This agent is the only member of the cluster. No alive member offers http.": {"alive", "left port_http=80"},
 	} {
 		testutil.Want(t, "text", Of(viewOf(members...)).Text, want)
 	}

@@ -34,12 +34,15 @@ type Concern struct {
 	ID     string `json:"id"` // as in doctor.Check
 	Member string `json:"member"`
 	Text   string `json:"text"`
+	Remedy string `json:"remedy"` // as in doctor.Check
 }
 
 // Verdict is the state of a cluster as one agent sees it.
 type Verdict struct {
-	Result   string    `json:"result"`
-	Text     string    `json:"text"`   // printable sentences
+	Result string `json:"result"`
+	Text   string `json:"text"` // printable sentences
+	// Remedy is the next step for the problem that Text begins with. Each Warn and Bad has one.
+	Remedy   string    `json:"remedy,omitempty"`
 	Failed   int       `json:"failed"` // members; 0 if the view is doubtful
 	Concerns []Concern `json:"concerns,omitempty"`
 }
@@ -64,6 +67,7 @@ func (v Verdict) With(concerns []Concern) Verdict {
 	if v.Result == OK {
 		v.Result = Warn
 		v.Text = "Needs attention: " + first[0].Text
+		v.Remedy = first[0].Remedy
 		if len(first) > 1 {
 			v.Text += " (and " + number(len(first)-1) + " more)"
 		}
@@ -75,15 +79,16 @@ func (v Verdict) With(concerns []Concern) Verdict {
 
 // Of returns the verdict about a member list. Its time grows with the number of members.
 func Of(view agent.RatedView) Verdict {
+	const findCause = "run serf doctor on this host"
 	switch {
 	case view.State != membership.StateAlive:
 		return Verdict{Result: Leaving, Text: "This agent is leaving the cluster."}
 	case view.Quality == agent.ViewJoining:
-		return Verdict{Result: Warn, Text: "This agent has not joined its cluster yet."}
+		return Verdict{Result: Warn, Text: "This agent has not joined its cluster yet.", Remedy: findCause}
 	case view.Quality == agent.ViewRejected:
-		return Verdict{Result: Bad, Text: "The cluster has rejected this agent."}
+		return Verdict{Result: Bad, Text: "The cluster has rejected this agent.", Remedy: findCause}
 	case view.Quality == agent.ViewIsolated:
-		return Verdict{Result: Bad, Text: "This agent has lost contact with its cluster."}
+		return Verdict{Result: Bad, Text: "This agent has lost contact with its cluster.", Remedy: findCause}
 	}
 	c := count(view.Known())
 	services := Services(view.Known())
@@ -93,7 +98,8 @@ func Of(view agent.RatedView) Verdict {
 	}
 	down := c.down.describe(servicetag.Down)
 	// A run deploys too, but only a release has a version.
-	deploying := cmp.Or(describeReleases(services), c.deploying.describe(servicetag.Deploying))
+	deploying := cmp.Or(describeReleases(services), c.deploying.describe(servicetag.Deploying),
+		describeUncommitted(services))
 	switch {
 	case len(c.failed) > 0:
 		verb := "have"
@@ -104,13 +110,14 @@ func Of(view agent.RatedView) Verdict {
 		if down != "" {
 			text += ". Also, " + down + "."
 		}
-		return Verdict{Result: Bad, Text: text, Failed: len(c.failed)}
+		return Verdict{Result: Bad, Text: text, Remedy: findCause, Failed: len(c.failed)}
 	case c.total <= 1:
 		// Suppose that this is the load balancer, and that all its servers were shut down.
 		text := "This agent is the only member of the cluster." + describeAbandoned(services)
-		return Verdict{Result: Warn, Text: text}
+		return Verdict{Result: Warn, Text: text, Remedy: "to join other members: serf join ADDRESS"}
 	case down != "":
 		v := Verdict{Result: Warn, Text: all + ", but " + down + "."}
+		v.Remedy = "serf info on " + name(c.down.members[0]) + " shows the reason, under checks"
 		for service := range c.down.services {
 			if !isUp(view.Known(), service) {
 				v.Result = Bad
@@ -124,7 +131,7 @@ func Of(view agent.RatedView) Verdict {
 }
 
 // IsPlain reports that m has no tag of a service that is out or drained, or whose last release has
-// not succeeded. It is much faster than listing the services, and true for nearly all members of a
+// not succeeded yet. It is much faster than listing the services, and true for nearly all members of a
 // large cluster.
 func IsPlain(m *agent.Member) bool {
 	for key, value := range m.Tags {

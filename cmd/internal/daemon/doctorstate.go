@@ -14,6 +14,7 @@ import (
 	"serf/cmd/internal/daemon/config"
 	"serf/cmd/internal/daemon/handler"
 	"serf/cmd/internal/display"
+	"serf/cmd/internal/run/wire"
 )
 
 // This file has the findings of serf doctor about the parts of the process around the member.
@@ -27,13 +28,13 @@ func (a *agentProcess) stateChecks(loaded *config.Config) (checks []doctor.Check
 		checks = append(a.restartRisks(*a.applied.Load()), restartRisk("the agent would exit after a restart, because its configuration has errors",
 			`see the "config" findings`))
 	}
-	return slices.Concat(checks, a.tagsFileChecks(), handlerChecks(a.handlers.Status(), time.Now()), a.localFindings(),
-		a.memberFindings(a.agent.Members()))
+	return slices.Concat(checks, a.tagsFileChecks(), handlerChecks(a.handlers.Status(), time.Now()),
+		a.localFindings(a.releases.Statuses()), a.memberFindings(a.agent.Members()))
 }
 
 // localFindings returns the findings about the services, releases and rendered files of this agent.
-func (a *agentProcess) localFindings() []doctor.Check {
-	releases, view := a.releases.Statuses(), a.agent.View()
+func (a *agentProcess) localFindings(releases []wire.ReleaseStatus) []doctor.Check {
+	view := a.agent.View()
 	members := view.Known()
 	if len(view.Private) > 0 { // as after a restart while all other hosts are down
 		members = slices.Concat(members, view.Private)
@@ -45,7 +46,44 @@ func (a *agentProcess) localFindings() []doctor.Check {
 
 // verdictFindings returns the findings about this agent that count for its verdict.
 func (a *agentProcess) verdictFindings() []doctor.Check {
-	return append(a.localFindings(), currentHandlerChecks(a.handlers.Status(), time.Now())...)
+	checks := a.localFindings(withoutErrorTexts(a.releases.Statuses()))
+	for i, c := range checks {
+		checks[i].Summary = summaryOf(c)
+	}
+	return append(checks, currentHandlerChecks(a.handlers.Status(), time.Now())...)
+}
+
+// withoutErrorTexts returns a copy of statuses whose errors do not quote scripts or servers.
+func withoutErrorTexts(statuses []wire.ReleaseStatus) []wire.ReleaseStatus {
+	statuses = slices.Clone(statuses)
+	for i := range statuses {
+		s := &statuses[i]
+		s.Error = ""
+		if s.FileError != "" {
+			s.FileError = "release_file cannot be used"
+		}
+		if s.RecordError != "" {
+			s.RecordError = "the wanted version cannot be verified"
+		}
+	}
+	return statuses
+}
+
+// summaryOf returns the Summary for a finding of verdictFindings.
+func summaryOf(c doctor.Check) string {
+	file := journal.QuoteUnprintable(c.File)
+	switch {
+	case c.ID == "release", c.ID == "values":
+		// After withoutErrorTexts, these have only names, versions, paths and errors of the system.
+		return c.Text
+	case c.Code == "list-abandoned":
+		return file + " is no longer being updated: serf render has exited or is frozen"
+	case c.Code == "list-stale", c.Code == "list-rejected":
+		return file + " is stale"
+	case c.Code == "list-current":
+		return file + " lists the current servers, but a change has not been applied"
+	}
+	return c.Summary
 }
 
 // currentHandlerChecks is handlerChecks without the finding about dropped events. That finding never
@@ -91,14 +129,15 @@ func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Ch
 		}
 	}
 	for _, h := range handlers {
-		warn := func(remedy, format string, args ...any) {
-			text := fmt.Sprintf("the handler for %s ", journal.QuoteUnprintable(h.Filters)) + fmt.Sprintf(format, args...)
-			checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.Warn, Text: text, Remedy: remedy})
+		warn := func(summary, remedy, format string, args ...any) {
+			subject := fmt.Sprintf("the handler for %s ", journal.QuoteUnprintable(h.Filters))
+			checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.Warn, Remedy: remedy,
+				Text: subject + fmt.Sprintf(format, args...), Summary: subject + summary})
 		}
 		const debug = `for any output it wrote, search the agent's log for "script output"; serf info shows the script`
 		failsOften := h.Failed > 1 && 2*h.Failed >= h.Runs && now.Sub(h.LastFailure) < handlerFailuresAgeMax
 		if h.FailedInRow > 0 || failsOften {
-			warn(debug, "failed in %d of %d runs, most recently %v ago: %s", h.Failed, h.Runs, now.Sub(h.LastFailure).Round(time.Second), h.LastError)
+			warn("has failed", debug, "failed in %d of %d runs, most recently %v ago: %s", h.Failed, h.Runs, now.Sub(h.LastFailure).Round(time.Second), h.LastError)
 		}
 		running, waiting, limit := now.Sub(h.RunningSince), h.Queued+blocked, handlerHungAfter
 		if h.ForRun {
@@ -107,20 +146,21 @@ func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Ch
 		blocksEvents := running > handlerBlockingAfter && waiting > 0
 		if h.Stuck {
 			isHung = true
-			warn(`the agent's log lists them after "cannot be killed"; `+seeEvents,
+			warn("has processes that cannot be killed", `the agent's log lists them after "cannot be killed"; `+seeEvents,
 				"should have stopped, but has processes that cannot be killed; until they exit, it stays busy and any drain for its run continues")
 		} else if !h.RunningSince.IsZero() && (running > limit || blocksEvents) {
 			isHung = true
-			warn("if it is hung, set handler_timeout, reload the agent, and then kill the script",
+			warn("may be hung", "if it is hung, set handler_timeout, reload the agent, and then kill the script",
 				"has been running for %v; events waiting: %d", running.Round(time.Second), waiting)
 		}
 		if h.Dropped > 0 {
-			warn(seeEvents, "is too slow: %d of its events were dropped", h.Dropped)
+			warn("is too slow", seeEvents, "is too slow: %d of its events were dropped", h.Dropped)
 		}
 	}
 	for _, h := range handlers {
 		if age := now.Sub(h.WaitingSince); !isHung && !h.WaitingSince.IsZero() && age > handlerBehindAfter {
 			checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.Warn, Remedy: seeEvents,
+				Summary: fmt.Sprintf("the handler for %s is behind", journal.QuoteUnprintable(h.Filters)),
 				Text: fmt.Sprintf("the handler for %s is %v behind; events waiting: %d",
 					journal.QuoteUnprintable(h.Filters), age.Round(time.Second), h.Queued)})
 		}
@@ -136,7 +176,8 @@ func serviceChecks(services []check.Status) (checks []doctor.Check) {
 	for _, s := range services {
 		if s.IsDown() && s.Drain == "" {
 			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Remedy: "fix the service or its check",
-				Text: fmt.Sprintf("%s is reported as down: %s", journal.QuoteUnprintable(s.Name), s.Reason)})
+				Summary: journal.QuoteUnprintable(s.Name) + " is reported as down",
+				Text:    fmt.Sprintf("%s is reported as down: %s", journal.QuoteUnprintable(s.Name), s.Reason)})
 		}
 	}
 	return checks
@@ -148,8 +189,9 @@ func redirectChecks(m *check.Monitor) (checks []doctor.Check) {
 	targets := m.Redirects()
 	for _, name := range slices.Sorted(maps.Keys(targets)) {
 		checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn,
-			Text:   fmt.Sprintf("the check for %s passes only with a redirect to %s, so a broken version may pass too", name, targets[name]),
-			Remedy: "see the manual: checks.md#choosing-a-check"})
+			Text:    fmt.Sprintf("the check for %s passes only with a redirect to %s, so a broken version may pass too", name, targets[name]),
+			Summary: fmt.Sprintf("the check for %s passes only with a redirect, so a broken version may pass too", name),
+			Remedy:  "see the manual: checks.md#choosing-a-check"})
 	}
 	return checks
 }

@@ -4,15 +4,19 @@ import (
 	"bytes"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"serf/agent"
 	"serf/agent/doctor"
+	"serf/agent/rpc"
+	"serf/agent/shared/values"
 	"serf/cmd/internal/daemon/check"
 	"serf/cmd/internal/daemon/config"
 	"serf/cmd/internal/daemon/handler"
+	"serf/cmd/internal/run/wire"
 	"serf/transport/envelope"
 )
 
@@ -68,6 +72,27 @@ func TestDoctorReportsHandlers(t *testing.T) {
 
 func TestEarlierDropsDoNotCountForTheVerdict(t *testing.T) {
 	checkFinding(t, currentHandlerChecks([]handler.Status{{Dropped: 3}}, time.Now()), "")
+}
+
+func TestVerdictHasTheCauseButNoOutputOfScripts(t *testing.T) {
+	const secret = "password=secret"
+	now := time.Now()
+	checks := slices.Concat(
+		serviceChecks([]check.Status{{Name: "web", Reason: secret}}),
+		handlerChecks([]handler.Status{{FailedInRow: 1, LastError: secret}, {Stuck: true}}, now),
+		releaseChecks(withoutErrorTexts([]wire.ReleaseStatus{
+			{Behind: true, Error: secret, FileError: secret, RecordError: secret}, {State: "held", Error: secret},
+		})),
+		valueChecks(values.Status{InUse: true, Values: 1, Stale: "it cannot fetch them"}),
+	)
+	for _, report := range []rpc.RenderReport{{Problem: secret}, {Problem: secret, IsRejected: true}, {Warning: secret}} {
+		checks = append(checks, (&renderReport{RenderReport: report, at: now}).finding(now))
+	}
+	for _, c := range checks {
+		if summary := summaryOf(c); summary == "" || c.Remedy == "" || strings.Contains(summary+c.Remedy, secret) {
+			t.Errorf("%q has the summary %q and the remedy %q", c.Text, summary, c.Remedy)
+		}
+	}
 }
 
 func TestDoctorReportsServicesThatAreDown(t *testing.T) {

@@ -97,11 +97,13 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, me
 		// With lists_web for the service http, releases go ahead without this load balancer.
 		c.Text = fmt.Sprintf("the tag %s does not protect any release: this agent does not know of any servers for the service %q, and cannot confirm drains: %v",
 			tag, service, err)
+		c.Summary = fmt.Sprintf("the tag %s does not protect any release, because the service has no known servers", tag)
 		c.Remedy = "if the tag does not refer to one of your services: serf tags -delete " + journal.ShellWord(key) + "; " + seeConfirmations
 	case !isAnyUp(service, servers) && hasFile(lists, file):
 		// On a new site, the file waits for its first server, which the first release brings.
 		c.Text = fmt.Sprintf("no server for %s is up, so a release does not need confirmation right now; this load balancer cannot confirm drains yet (%s): %v",
 			journal.QuoteUnprintable(service), tag, err)
+		c.Summary = fmt.Sprintf("this load balancer cannot confirm drains yet (%s)", tag)
 		c.Remedy = "release a version that works, or fix the service; run serf doctor again"
 	default:
 		when := ""
@@ -110,6 +112,8 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, me
 		}
 		c.Text = fmt.Sprintf("releases of %s will fail,%s because this load balancer cannot confirm drains (%s): %v",
 			journal.QuoteUnprintable(service), when, tag, err)
+		c.Summary = fmt.Sprintf("releases of %s will fail,%s because this load balancer cannot confirm drains (%s)",
+			journal.QuoteUnprintable(service), when, tag)
 		c.Remedy = f.otherFiles(service, file, lists) + seeConfirmations
 	}
 	return c
@@ -137,6 +141,7 @@ func (f *renderedFiles) missingTag(service, file string, files int, servers []se
 	c := doctor.Check{ID: "render", Result: doctor.Warn,
 		Text: fmt.Sprintf("releases of %s do not wait for a server to be removed from %s, because this agent does not have the tag %s",
 			journal.QuoteUnprintable(service), journal.QuoteUnprintable(file), journal.QuoteUnprintable(key))}
+	c.Summary = c.Text
 	if files > 1 {
 		c.Text += fmt.Sprintf("; %d files have such a list, and the tag can name only one", files)
 	}

@@ -119,6 +119,9 @@ func (b rpcBackend) Stats() map[string]map[string]string {
 	groups["event_handlers"] = b.process.handlers.List()
 	verdict := b.process.doctor.Verdict()
 	groups["view"]["verdict"], groups["view"]["verdict_text"] = verdict.Result, verdict.Text
+	if verdict.Remedy != "" {
+		groups["view"]["verdict_remedy"] = verdict.Remedy
+	}
 	b.process.addCheckStats(groups)
 	b.process.addDrainStats(groups)
 	b.process.addRunStats(groups)

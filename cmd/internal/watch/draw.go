@@ -37,6 +37,10 @@ func (s *state) draw(window size, now time.Time) []line {
 		lines = append(lines, line{{text, alarm}})
 	} else if s.showsVerdict() {
 		lines = append(lines, line{{display.Printable(s.verdict.text), verdictStyles[s.verdict.result]}})
+		// Failed members and services that are down have rows of their own, with their causes.
+		if s.verdict.remedy != "" && s.census().count["failed"]+s.census().count["down"] == 0 {
+			lines = append(lines, line{{"Next: " + display.Printable(s.verdict.remedy), plain}})
+		}
 	}
 	lines = append(lines, s.header(window.width))
 	free := window.height - len(lines)
@@ -214,6 +218,8 @@ func memberLines(members []*member, space size, now time.Time) []line {
 		}
 		if m.failure != nil {
 			rows[i][causeColumn].text = truncate(display.Printable(m.failure.Summary()), causeMax)
+		} else if m.Status == "failed" && !m.AbsentSince.IsZero() {
+			rows[i][causeColumn].text = "cause not known here" // it failed before the agent started
 		}
 	}
 	widths := columnWidths(rows, space.width)

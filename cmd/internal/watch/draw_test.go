@@ -35,7 +35,7 @@ func newState(members ...rpc.Member) *state {
 
 func TestViewShowsTheVerdictOfTheAgent(t *testing.T) {
 	const text = "Needs attention: no alive member offers http"
-	for v, want := range map[verdict]string{{"warn", text}: text, {"bad", text}: text, {"ok", "All is well."}: "1 alive", {}: "1 alive"} {
+	for v, want := range map[verdict]string{{"warn", text, ""}: text, {"bad", text, ""}: text, {"ok", "All is well.", ""}: "1 alive", {}: "1 alive"} {
 		s := newState()
 		s.update(snapshot{at: now, members: []rpc.Member{newMember("web1", "alive", "")}, verdict: v})
 		if got := s.draw(size{80, 10}, now)[0].text(); !strings.HasPrefix(got, want) {
@@ -47,10 +47,29 @@ func TestViewShowsTheVerdictOfTheAgent(t *testing.T) {
 func TestViewNamesTheReleaseInProgress(t *testing.T) {
 	const text = "Both members are alive, and http v2 is being released: 0 of 1 server has it."
 	s := newState()
-	web := newMember("web1", "alive", "port_http=80,installing_http=v2")
-	s.update(snapshot{at: now, members: []rpc.Member{web}, verdict: verdict{"ok", text}})
-	if got := s.draw(size{80, 10}, now)[0].text(); got != text {
-		t.Errorf("the first line is %q, want %q", got, text)
+	for _, tag := range []string{"installing_http=v2", "release_http=v2,uncommitted_http=installed"} {
+		web := newMember("web1", "alive", "port_http=80,"+tag)
+		s.update(snapshot{at: now, members: []rpc.Member{web}, verdict: verdict{"ok", text, ""}})
+		if got := s.draw(size{80, 10}, now)[0].text(); got != text {
+			t.Errorf("%s: the first line is %q, want %q", tag, got, text)
+		}
+	}
+}
+
+func TestViewShowsTheNextStepOfAWarning(t *testing.T) {
+	s := newState()
+	s.update(snapshot{at: now, members: []rpc.Member{newMember("web1", "left", "")}, verdict: verdict{"warn", "Needs attention", "prune web1"}})
+	if got, want := s.draw(size{80, 10}, now)[1].text(), "Next: prune web1"; got != want {
+		t.Errorf("the second line is %q, want %q", got, want)
+	}
+}
+
+func TestViewSaysThatAnEarlierCauseIsNotKnown(t *testing.T) {
+	s, web := newState(), newMember("web1", "failed", "")
+	web.AbsentSince = now.Add(-5 * time.Minute)
+	s.update(snapshot{at: now, members: []rpc.Member{web}})
+	if got, want := s.draw(size{80, 10}, now)[1].text(), "5m  cause not known here"; !strings.Contains(got, want) {
+		t.Errorf("the row is %q, want %q in it", got, want)
 	}
 }
 

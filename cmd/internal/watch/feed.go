@@ -90,7 +90,7 @@ func (s *session) load(ctx context.Context) (n snapshot, err error) {
 	}
 	n.at, n.agent, n.health = time.Now(), stats["agent"]["name"], stats["serf"]["health_score"]
 	n.quality = stats["view"]["state"]
-	n.verdict = verdict{stats["view"]["verdict"], stats["view"]["verdict_text"]}
+	n.verdict = verdict{stats["view"]["verdict"], stats["view"]["verdict_text"], stats["view"]["verdict_remedy"]}
 	return n, err
 }
 

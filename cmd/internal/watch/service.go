@@ -35,10 +35,13 @@ func outages(m rpc.Member) (list []outage) {
 	return list
 }
 
-// isInstalling reports whether a release is in progress on m.
+// isInstalling reports whether a release is in progress on m, or its version is not committed.
 func isInstalling(m rpc.Member) bool {
 	tags := servicetag.Tags(m.Tags)
-	hasInstall := func(service string) bool { return tags.Progress(service).Installing != "" }
+	hasInstall := func(service string) bool {
+		progress := tags.Progress(service)
+		return progress.Installing != "" || progress.Uncommitted != ""
+	}
 	return m.Status == "alive" && slices.ContainsFunc(tags.Names(), hasInstall)
 }
 

@@ -57,7 +57,7 @@ type snapshot struct {
 
 // verdict is the agent's answer to whether all is well. It is empty if the agent has none, as with
 // HashiCorp Serf.
-type verdict struct{ result, text string }
+type verdict struct{ result, text, remedy string }
 
 // member returns m with its failure. since is used if the agent does not know the time.
 func (n *snapshot) member(m rpc.Member, since time.Time) member {

@@ -32,6 +32,14 @@ func TestServicesAndValues(t *testing.T) {
 			w.paste(member, w.part(remedy, "remove each of its servers: (serf .*)"))
 			w.cured(member, "-quick")
 		},
+		"unsaved-values": func(w *world) {
+			a := w.start(1)[0]
+			w.start(1, "-snapshot="+w.TempDir()+"/snapshot")[0].Run(w, "values", "-set", "db=db1")
+			w.awaitFinding(a, "this agent does not save values")
+			w.follow("give the agent a snapshot_path")
+			w.restart([]agent{a}, "-snapshot="+w.TempDir()+"/snapshot")
+			w.cured(a, "-quick")
+		},
 		"stale-values": func(w *world) {
 			var m []agent
 			for range 3 {
@@ -41,7 +49,7 @@ func TestServicesAndValues(t *testing.T) {
 			m[2].Host.Filter("in tcp dport 7946 drop", "in tcp sport 7946 drop")
 			m[0].Run(w, "values", "-set", "db=db2") // the third member does not confirm it
 			w.awaitFinding(m[2], "the values on this agent may be outdated")
-			if info := m[2].MustRun(w, "info"); !strings.Contains(info, "verdict = warn") || !strings.Contains(info, "n3: its values may be outdated") {
+			if info := m[2].MustRun(w, "info"); !strings.Contains(info, "verdict = warn") || !strings.Contains(info, "n3: the values on this agent may be outdated") {
 				w.Errorf("the verdict does not name the values:\n%s", info)
 			}
 			w.follow("allow TCP between the members")
