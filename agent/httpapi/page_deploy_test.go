@@ -68,7 +68,7 @@ func TestPagePrefersTheReleaseOfTheService(t *testing.T) {
 	ctx := openPage(t, serve(t, f), 1440, 900)
 	waitForText(ctx, t, "#service-list", "api3 of 3 uprelease: v7 on 3", "http3 of 3 uprelease: v1 on 3")
 	f.set(withTags(v2, others+"down_http=80 deploying_http=release release_http=unfinished", v1)...)
-	waitForText(ctx, t, "#service-list", "1 deployingreleases: unfinished on 1, v1 on 1, v2 on 1")
+	waitForText(ctx, t, "#service-list", "1 deployingreleases: v1 on 1, v2 on 1")
 	shoot(ctx, t, "release")
 }
 

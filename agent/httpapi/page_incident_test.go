@@ -138,3 +138,37 @@ func TestCommandsOfThePageAreSafeToPaste(t *testing.T) {
 		}
 	}
 }
+
+func TestCrashLoopIsOneWholeItem(t *testing.T) {
+	const cause = "failed 3 times in the last hour, most recently 12s ago (agent stopped: its host refused connections, as reported by host0003)"
+	concern := verdict.Concern{ID: "failures", Member: "host0002", Text: "host0002 (10.0.0.2:7946): " + cause, Remedy: "read its log"}
+	address := serve(t, newFake(cluster(3)...),
+		withFailures(agent.Failure{Member: "host0002", Time: time.Now(), Cause: agent.CauseStopped}),
+		func(c *Config) {
+			c.Verdict = func() verdict.Verdict { return verdict.Of(c.Agent.RatedView()).With([]verdict.Concern{concern}) }
+		})
+	ctx := openPage(t, address, 390, 844)
+	waitFor(ctx, t, "one item", fmt.Sprintf("document.querySelector('#problems').textContent === %q", "!host0002"+cause+"Next: read its log"))
+	checkReadable(ctx, t)
+}
+
+func TestBannerIsNotGreenWhileTheVerdictLags(t *testing.T) {
+	members := cluster(3)
+	f := newFake(members...)
+	lagging := verdict.Verdict{Result: verdict.OK, Text: "All 3 members are alive."}
+	ctx := openPage(t, serve(t, f, func(c *Config) { c.Verdict = func() verdict.Verdict { return lagging } }), 1440, 900)
+	waitFor(ctx, t, "a green banner", "document.querySelector('#banner').className === 'ok'")
+	f.set(members[0], newMember("host0002", eventbus.StatusFailed), members[2])
+	waitForText(ctx, t, "#problems", "host0002")
+	if look := evaluate[string](ctx, t, "document.querySelector('#banner').className"); look == "ok" {
+		t.Error("a green check mark stands above a failed member")
+	}
+}
+
+func TestTextIsNotTruncatedInsideAnEmoji(t *testing.T) {
+	f := newFake(cluster(2)...)
+	ctx := openPage(t, serve(t, f), 390, 844)
+	start := strings.Repeat("x", 509)
+	f.events <- eventbus.Event{Type: eventbus.User, Name: "note", Payload: []byte(start + "👩‍🔧")}
+	waitForText(ctx, t, "#events", start+"…")
+}

@@ -1,7 +1,7 @@
 // This module describes one member: why it has failed, what to do next, and what has changed.
 
-import { outageLook, outageText, outages, services, tagPrefixes } from './services.js';
-import { ago, clock, h, looks, name, sentence, shorten, symbols, update, updateList, visible } from './view.js';
+import { outageLook, outageText, outages, services, tagPrefixes, versionText } from './services.js';
+import { ago, clock, h, looks, name, remedyLine, sentence, shorten, symbols, update, updateList, visible } from './view.js';
 
 export const eventTexts = {
   'member-join': 'joined',
@@ -19,6 +19,14 @@ export function causeText(failure) {
   if (!failure) return '';
   return causeTexts[failure.cause] ?? `reported by ${failure.reporter ?? 'another member'}`;
 }
+
+// failureText is causeText for a member that has failed. The agent knows only causes since its start.
+export const failureText = (m) => causeText(m.last_failure) || 'cause not known here';
+
+// isRemembered reports whether an event only makes known a member that had departed before the agent
+// started.
+export const isRemembered = (event, m) =>
+  event.event === 'member-update' && !m.previous && (m.status === 'failed' || m.status === 'left');
 
 export const hostPort = ({ address, port }) => (address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`);
 
@@ -58,8 +66,11 @@ function withName(command, text) {
 }
 
 // nextSteps returns pairs of a purpose and a command.
-function nextSteps(m) {
+function nextSteps(m, concerns) {
   const doctor = (m.self ? null : withName('serf doctor', m.name)) ?? 'serf doctor';
+  // The remedy of a concern names only one of its members.
+  const prune = m.status === 'left' && concerns.length > 0 && withName('serf force-leave -prune', m.name);
+  if (prune) return [['If it is gone for good', prune]];
   if (m.status === 'left' || m.status === 'leaving' || outages(m).length) return [];
   if (m.status === 'alive') return [[m.self ? 'Test this agent' : 'Test the path to it', doctor]];
   const cause = m.last_failure?.cause;
@@ -82,6 +93,24 @@ function buildFailure({ status, last_failure: failure }) {
     h('p', null, sentence(detail) ?? 'This agent has not verified the failure. The reporting member’s page may have details.', source),
     h('p', { class: 'muted' }, `Failed at ${clock(time)}, ${ago(Date.parse(time))}`),
   );
+}
+
+// buildEarlierFailure is about a failure that this agent has not seen.
+const buildEarlierFailure = ({ since }) =>
+  h(
+    'div',
+    { class: 'cause bad' },
+    h('b', null, 'Cause: not known here'),
+    h('p', null, 'This agent did not see the failure. A member that was running at that time may know the cause: run serf doctor there.'),
+    since && h('p', { class: 'muted' }, `Failed since ${clock(since)}, ${ago(Date.parse(since))}`),
+  );
+
+const buildConcern = ({ text, remedy }) => h('div', { class: 'cause warn' }, h('b', null, name(text)), remedyLine(remedy));
+
+// buildService returns the line of a service that is up, such as "http: up, port 8080, v2".
+function buildService(m, { service }) {
+  const port = Number(m.tags[`port_${service}`]); // 0 if there is nothing to connect to
+  return h('li', null, name(`${service}: ${['up', port && `port ${port}`, versionText(m, service)].filter(Boolean).join(', ')}`));
 }
 
 const buildStep = ([purpose, command]) =>
@@ -109,10 +138,11 @@ function buildOutage(m, s) {
   );
 }
 
-function buildFacts(m, self) {
+function buildFacts(m, self, concerns) {
   const host = self ? name(shorten(self.name, 60)) : 'this agent';
   const look = looks[m.status] ?? 'gone',
-    steps = nextSteps(m),
+    steps = nextSteps(m, concerns),
+    up = m.status === 'alive' ? services(m).filter((s) => s.state === 'up') : [],
     tags = Object.entries(m.tags);
   return [
     h(
@@ -122,7 +152,14 @@ function buildFacts(m, self) {
       buildAddress(m),
       m.self && h('span', { class: 'muted' }, 'this agent'),
     ),
-    h('div', null, outages(m).map((s) => buildOutage(m, s)), m.last_failure && buildFailure(m)),
+    h('ul', { id: 'member-services' }, up.map((s) => buildService(m, s))),
+    h(
+      'div',
+      null,
+      outages(m).map((s) => buildOutage(m, s)),
+      m.last_failure ? buildFailure(m) : m.status === 'failed' && buildEarlierFailure(m),
+      concerns.map(buildConcern),
+    ),
     h('div', null, steps.length > 0 && [h('h3', null, 'Next steps, on ', host), h('ul', null, steps.map(buildStep))]),
     h(
       'div',
@@ -141,20 +178,23 @@ export const buildDetails = (list) => list.length > 0 && h('div', { class: 'deta
 // buildTime returns the time of an event.
 export const buildTime = (time) => h('time', { datetime: new Date(time).toISOString() }, clock(time));
 
-const buildChange = ({ event, time, member }) =>
-  h(
+function buildChange(change) {
+  const { event, time, member } = change;
+  const text = isRemembered(change, member) ? `this agent learned that it had ${member.status} earlier` : eventTexts[event];
+  return h(
     'li',
     null,
     buildTime(time),
-    h('div', null, h('span', { class: event === 'member-failed' && 'bad' }, eventTexts[event]), buildDetails(details(member))),
+    h('div', null, h('span', { class: event === 'member-failed' && 'bad' }, text), buildDetails(details(member))),
   );
+}
 
 // drawMember fills the dialog of a member. m is undefined if the agent does not know it. history is
-// that of cluster.js, and self the member of this agent.
-export function drawMember(title, m, history, self) {
+// that of cluster.js, self the member of this agent, and concerns has those about m.
+export function drawMember(title, m, history, self, concerns) {
   const $ = (id) => document.getElementById(id);
   $('member-title').textContent = visible(title);
-  update($('member-facts'), m ? buildFacts(m, self) : [h('p', null, 'This agent does not list this member.')]);
+  update($('member-facts'), m ? buildFacts(m, self, concerns) : [h('p', null, 'This agent does not list this member.')]);
   updateList(
     $('member-history'),
     history.changes.map((change) => ({ key: change, version: [clock(change.time)], build: () => buildChange(change) })),

@@ -45,14 +45,30 @@ export const outageLook = (s) => serverLooks[s.state];
 
 const unfinished = 'unfinished'; // the version during an install, and after one that has failed
 
-// progress returns the versions that a server is installing, on which it has failed, and that it has
-// given up in an undo. A server has a version after any install, so failed_login=3 is a user's tag.
+const commitState = (tags, service) => tags[`uncommitted_${service}`];
+
+// versionText returns the version of a server for people: its name, or '' if it has none or is
+// installing one.
+export function versionText({ tags }, service) {
+  const version = tags[`release_${service}`] || tags.release || '';
+  if (version !== unfinished) return version;
+  return isInstalling(tags, service) ? '' : 'no finished install';
+}
+
+const isInstalling = (tags, service) =>
+  tags[`release_${service}`] === unfinished && ['installing_', 'deploying_', 'reverting_'].some((prefix) => prefix + service in tags);
+
+// progress returns the versions that a server is installing, on which it has failed, that it has
+// given up in an undo, and that it has without a commit. A server has a version after any install,
+// so failed_login=3 is a user's tag.
 function progress({ tags }, service) {
   const hasVersion = Boolean(tags[`release_${service}`]);
   return {
     installing: tags[`installing_${service}`],
     failed: hasVersion && tags[`failed_${service}`],
     undone: hasVersion && tags[`undone_${service}`],
+    uncommitted: commitState(tags, service) === 'installed' && tags[`release_${service}`],
+    interrupted: commitState(tags, service) === 'interrupted' && tags[`release_${service}`],
   };
 }
 
@@ -82,6 +98,10 @@ export function installOutcome(m, earlier) {
       if (hasReverted) return { service, look: 'warn', text: `reverted to ${service} ${after}` };
       if (old === after) return { service, look: false, text: `reinstalled ${service} ${after}` };
       return { service, look: false, text: `installed ${service} ${after}${old ? `, replacing ${old}` : ''}` };
+    } else if (after && commitState(m.tags, service) !== commitState(m.previous.tags, service)) {
+      const state = commitState(m.tags, service);
+      if (!state) return { service, look: false, text: `learned that ${service} ${after} is committed` };
+      if (state === 'interrupted') return { service, look: 'warn', text: `lost the release of ${service} ${after} before its commit` };
     }
   }
   return null;
@@ -101,7 +121,8 @@ const newTally = () => ({
   total: 0, up: 0, down: 0, failed: 0, deploying: 0, drained: 0,
   left: 0, // not part of the total
   releases: new Map(), // numbers of alive servers by the tag release_NAME, or else release
-  progress: { installing: new Map(), failed: new Map(), undone: new Map() }, // their names by version
+  // their names by version
+  progress: { installing: new Map(), failed: new Map(), undone: new Map(), uncommitted: new Map(), interrupted: new Map() },
 });
 
 // countServers returns a tally for each service.
@@ -129,8 +150,8 @@ function addServer(tally, m, service, state) {
     return;
   }
   tally[state]++;
-  const release = m.tags[`release_${service}`] || m.tags.release || '';
-  tally.releases.set(release, (tally.releases.get(release) ?? 0) + 1);
+  const release = versionText(m, service);
+  if (!isInstalling(m.tags, service)) tally.releases.set(release, (tally.releases.get(release) ?? 0) + 1);
   addSteps(tally, m, steps);
 }
 
@@ -144,12 +165,15 @@ function addSteps(tally, m, steps) {
 }
 
 // progressLines returns what to say about the releases that are in progress or have failed.
-function progressLines({ progress: { installing, failed, undone }, releases, total }) {
+function progressLines({ progress: { installing, failed, undone, uncommitted, interrupted }, releases, total }) {
   const lines = [];
   for (const [version, names] of installing) {
     const done = `; ${format(releases.get(version) ?? 0)} of ${format(total)} done`;
     lines.push({ look: 'busy', version, verb: 'is being installed', names, end: done });
   }
+  for (const [version, names] of interrupted) lines.push({ look: 'warn', version, verb: 'is not committed, and remains', names });
+  for (const [version, names] of uncommitted)
+    if (!installing.has(version)) lines.push({ look: 'busy', version, verb: 'is not committed, and runs', names });
   for (const [version, names] of failed) lines.push({ look: 'bad', version, verb: 'failed', names });
   for (const [version, names] of undone)
     if (!failed.has(version)) lines.push({ look: 'warn', version, verb: 'was undone', names });

@@ -1,9 +1,8 @@
 // This module draws the values that all members share.
 
-import { ago, count, format, h, name, sentence, shorten, updateList } from './view.js';
+import { ago, count, exact, format, h, name, sentence, shorten, updateList } from './view.js';
 
 const rowsMax = 10; // until the user asks for all
-const textMax = 200; // characters of a value; a search also finds the others
 
 const $ = (id) => document.getElementById(id);
 
@@ -18,7 +17,7 @@ function valueRow([key, change]) {
       'tr',
       null,
       h('td', null, name(key)),
-      h('td', null, name(shorten(change.value, textMax))),
+      h('td', null, exact(change.value)),
       h('td', null, name(shorten(author(change), 80))),
       h('td', { title: time > 0 && new Date(time).toLocaleString('en-GB') }, when),
     );

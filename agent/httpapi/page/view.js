@@ -70,7 +70,21 @@ export const name = (text) => h('bdi', null, visible(text));
 
 export const sentence = (text) => text && `${text[0].toUpperCase()}${text.slice(1)}${text.endsWith('.') ? '' : '.'}`;
 
-export const shorten = (text, length) => (text.length > length ? `${text.slice(0, length)}…` : text);
+const graphemes = new Intl.Segmenter();
+
+// shorten truncates a text to about length UTF-16 units, but not inside a character such as an emoji.
+export function shorten(text, length) {
+  if (text.length <= length) return text;
+  const { index } = graphemes.segment(text).containing(length);
+  // One letter can have hundreds of accents.
+  return `${text.slice(0, index || length).toWellFormed()}…`;
+}
+
+// exact returns an element for a text in which each space matters. A click selects all of it.
+export const exact = (text) => h('bdi', { class: 'exact' }, visible(text));
+
+// remedyLine returns an element for the next step of a concern, in the words of serf doctor.
+export const remedyLine = (remedy) => remedy && h('p', { class: 'remedy' }, h('b', null, 'Next: '), name(remedy));
 
 // memberButton returns a button that opens the dialog of a member.
 export const memberButton = (text) => h('button', { class: 'link', 'data-member': text, 'aria-haspopup': 'dialog' }, name(text));

@@ -38,6 +38,8 @@ type site struct {
 	web     []*process.Agent
 	url     string
 	tab     context.Context
+	shots   int
+	command *process.Process // of the last release
 }
 
 // newSite starts the agents, and opens the page in tab.
@@ -86,6 +88,7 @@ func (s *site) release(version string, flags ...string) (wait func() int) {
 	p, err := process.Start(cmd)
 	testutil.Require(s, err)
 	s.Cleanup(p.Kill)
+	s.command = p
 	return func() int {
 		status, err := p.Wait(process.Timeout)
 		s.Logf("serf release %s:\n%s", version, output)
@@ -106,6 +109,22 @@ func (s *site) shows(selector, expr string) {
 		}
 		return err
 	})
+}
+
+// evaluate returns the text that a JavaScript expression yields.
+func (s *site) evaluate(script string) string {
+	s.Helper()
+	text, err := chromedp.Run(s.tab, chromedp.Evaluate[string](script))
+	testutil.Require(s, err)
+	return text
+}
+
+// lacks requires that an element does not contain text now.
+func (s *site) lacks(selector, text string) {
+	s.Helper()
+	if got := s.evaluate(fmt.Sprintf("document.querySelector(%q).textContent", selector)); strings.Contains(got, text) {
+		s.Errorf("%s contains %q: %q", selector, text, got)
+	}
 }
 
 // judges waits until the banner has a look and begins with text. Doctor and "serf watch" get their
@@ -131,11 +150,12 @@ func (s *site) shoot() {
 	if *screenshots == "" {
 		return
 	}
+	s.shots++
 	for _, size := range [][2]int64{{390, 844}, {1360, 700}} {
 		testutil.Require(s, chromedp.Do(s.tab, chromedp.EmulateViewport(size[0], size[1])))
 		picture, err := chromedp.Run(s.tab, chromedp.CaptureScreenshot())
 		testutil.Require(s, err)
-		file := fmt.Sprintf("%s-%d.png", filepath.Base(s.Name()), size[0])
+		file := fmt.Sprintf("%s-%d-%d.png", filepath.Base(s.Name()), s.shots, size[0])
 		testutil.Require(s, os.WriteFile(filepath.Join(*screenshots, file), picture, 0o600))
 	}
 }
@@ -157,6 +177,10 @@ func TestPageTellsTheWholeStory(t *testing.T) {
 		"undo":     failOnTheLastServer,
 		"progress": pauseARelease,
 		"values":   setValues,
+		"long":     setLongValues,
+		"received": restartAfterAChange,
+		"killed":   killARelease,
+		"unsaved":  setAValueWithoutASnapshot,
 	} {
 		t.Run(name, func(t *testing.T) { play(newSite(t, tab)) })
 	}
@@ -170,9 +194,12 @@ func restartWhileAMemberIsDead(s *site) {
 	s.stop(s.lb)
 	s.shows("h1", "^No connection to this agent")
 	s.cluster.Join(s.lb)
-	for range 2 { // in the open page, and after a reload
+	s.shows("#problems", "cause not known here")
+	s.shows("#events", "web3 failed") // from before the restart
+	for range 2 {                     // in the open page, and after a reload
 		s.judges("bad", failed)
 		s.shows("#counts", "4 alive 1 failed")
+		s.shows("#problems", `web3 cause not known here failed \d+ s ago`)
 		s.shows("#service-list", "2 of 3 up, 1 failed")
 		s.shows("#members", `failed web3 .*127\.\d+\.\d+\.\d+ port_http=80 \d+ s ago`)
 		s.shoot()
@@ -181,6 +208,9 @@ func restartWhileAMemberIsDead(s *site) {
 	s.finds(`warn +peer +web3 `)
 	testutil.Require(s, chromedp.Do(s.tab, chromedp.Navigate(s.url+"/#member=web3")))
 	s.shows("#member", regexp.QuoteMeta(s.web[2].Bind)+".* serf doctor web3 .* serf force-leave web3")
+	s.shows("#member", `Cause: not known here .* Failed since \S+, \d+ s ago`)
+	s.lacks("#member-history", "changed")
+	s.shoot()
 }
 
 func shutDownAllServers(s *site) {
@@ -191,13 +221,17 @@ func shutDownAllServers(s *site) {
 	for range 2 {
 		s.judges("warn", "Needs attention: "+text)
 		s.shows("#service-list", "http no server, 3 left the cluster")
-		s.shows("#problems", "^! web1 ?, web2 ?, web3 "+text+"$")
+		s.shows("#problems", "^! web1 ?, web2 ?, web3 "+text+" Next: .* serf force-leave -prune web1$")
 		s.shoot()
 		s.restart(s.lb)
 	}
 	s.finds("warn +service +" + text)
 
 	for _, web := range s.web { // the service is retired
+		testutil.Require(s, chromedp.Do(s.tab, chromedp.Navigate(s.url+"/#member="+web.Node)))
+		s.shows("#member", "its servers have left")
+		s.shows("#member .command code", "^serf force-leave -prune "+web.Node+"$")
+		s.shoot()
 		s.db.MustRun(s, "force-leave", "-prune", web.Node)
 	}
 	s.judges("ok", "Both members are alive.")
@@ -251,6 +285,7 @@ func pauseARelease(s *site) {
 	wait := s.release("v1")
 	const text = "http v1 is being released: 1 of 3 servers has it"
 	s.shows("#service-list", "v1 is being installed on web2; 1 of 3 done")
+	s.lacks("#service-list", "unfinished")
 	s.judges("ok", "All 5 members are alive, and "+text+".")
 	s.finds("ok +release +" + text)
 	s.shoot()
@@ -275,4 +310,81 @@ func setValues(s *site) {
 	s.shoot()
 	s.db.Run(s, "values", "-delete", "maintenance")
 	s.shows("#value-list tbody", `^db.host db2 [^<]*$`)
+}
+
+func setLongValues(s *site) {
+	const url = "postgres://app@db_primary_production.internal.example.com:5432/shop"
+	start := "  a    b " + strings.Repeat("x", 190) + "👩‍🔧"
+	texts := map[string]string{"notice": start + strings.Repeat("y", 512-len(start)-5) + " END ", "blank": " ", "db.url": url}
+	for name, text := range texts {
+		s.db.Run(s, "values", "-set", name+"="+text)
+		s.shows("#value-list", name)
+	}
+	s.shows("#events", regexp.QuoteMeta(url)+`" by (\S+ )*on db`)
+	s.shows("#events", `x"… by (\S+ )*on db`)
+	for _, width := range []int64{390, 1360} {
+		testutil.Require(s, chromedp.Do(s.tab, chromedp.EmulateViewport(width, 844)))
+		for name, text := range texts {
+			// A browser copies the text of the selection, in which CSS decides what becomes of spaces.
+			got := s.evaluate(fmt.Sprintf(`{
+				const row = [...document.querySelectorAll("#value-list tbody tr")].find((r) => r.cells[0].textContent === %q);
+				getSelection().selectAllChildren(row.cells[1].firstChild);
+				const text = getSelection().toString();
+				getSelection().empty();
+				text;
+			}`, name))
+			testutil.Want(s, "the copy of "+name, got, text)
+		}
+		testutil.Want(s, "elements that scroll sideways", s.evaluate(
+			`[...document.querySelectorAll("html, #events, #values, #values td")].filter((e) => e.scrollWidth > e.clientWidth).join()`), "")
+	}
+	s.shoot()
+}
+
+func restartAfterAChange(s *site) {
+	s.db.Run(s, "values", "-set", "maintenance=on")
+	s.shows("#events", "Value maintenance")
+	s.restart(s.lb)
+	s.reload()
+	s.shows("#value-list", "maintenance on")
+	s.db.Run(s, "values", "-set", "db.host=db2")
+	s.shows("#events", "Value db.host")
+	s.lacks("#events", "maintenance")
+}
+
+func killARelease(s *site) {
+	testutil.Want(s, "the status of v1", s.release("v1")(), 0)
+	s.judges("ok", "All 5 members are alive.")
+	s.shows("#events", "learned that http v1 is committed")
+	testutil.WriteFile(s, s.path("web2.waits"), "")
+	s.release("v2")
+	s.shows("#service-list", "v2 is being installed on web2; 1 of 3 done")
+	s.shows("#members", "web2 .*release_http=unfinished")
+	s.command.Kill()
+	testutil.Require(s, os.Remove(s.path("web2.waits")))
+	s.shows("h1", "http v2 is not committed")
+	s.shoot()
+	const text = "http v2 is not committed, and its release is no longer running"
+	s.judges("warn", "Needs attention: "+text)
+	s.shows("#problems", text+".* Next: run serf release -list -service=http")
+	s.finds("warn +release +" + text)
+	s.shoot()
+	if got := s.db.Run(s, "release", "-list", "-service=http").Stdout; !strings.Contains(got, "v2  serving, not committed") {
+		s.Errorf("the list disagrees with the page:\n%s", got)
+	}
+	testutil.Want(s, "the status of v2 again", s.release("v2")(), 0)
+	s.judges("ok", "All 5 members are alive.")
+}
+
+func setAValueWithoutASnapshot(s *site) {
+	s.db.Run(s, "values", "-set", "maintenance=on")
+	const text = "this agent does not save values, because it has no snapshot"
+	s.judges("warn", "Needs attention: lb: "+text)
+	s.shows("#problems", "^! lb "+text+" Next: give the agent a snapshot_path")
+	s.finds("warn +values +" + text)
+	testutil.Require(s, chromedp.Do(s.tab, chromedp.Navigate(s.url+"/#member=lb")))
+	s.shows("#member", text+" Next: give the agent a snapshot_path")
+	s.shoot()
+	testutil.Require(s, chromedp.Do(s.tab, chromedp.Navigate(s.url+"/#member=web1")))
+	s.shows("#member", "http: up, port 80")
 }
