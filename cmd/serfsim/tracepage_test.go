@@ -3,8 +3,10 @@
 package main
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,16 +16,44 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestTracePageShowsWhatHasHappened(t *testing.T) {
+// newBrowser returns a tab of headless Chromium.
+func newBrowser(t *testing.T) context.Context {
 	testutil.NeedPrograms(t, "chromium")
-	options := slices.Clone(chromedp.DefaultExecAllocatorOptions[:])
+	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.Flag("disable-quic", true))
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox)
 	}
 	browser, cancel := chromedp.NewExecAllocator(t.Context(), options...)
-	defer cancel()
+	t.Cleanup(cancel)
 	browser, cancel = chromedp.NewContext(browser)
-	defer cancel()
+	t.Cleanup(cancel)
+	return browser
+}
+
+func TestTraceOfAThousandMembersLeadsToAReport(t *testing.T) {
+	browser, path := newBrowser(t), filepath.Join(t.TempDir(), "large.html")
+	status, text, errs := call(t, t.Context(), "run", "-nodes=1000", "-for=5m", "-faults=crash at=1m for=2m", "-trace", path, "faults")
+	if status != 0 || !strings.Contains(text, "stopped members that were reported as failed") {
+		t.Fatalf("status %d: %s%s", status, text, errs)
+	}
+	testutil.Require(t, chromedp.Do(browser, chromedp.Navigate("file://"+path)))
+	got, err := chromedp.Run(browser, chromedp.Evaluate[string](`{
+		const text = (selector) => document.querySelector(selector).innerText + "\n";
+		document.querySelector("#faults li").click();
+		const atCrash = text("#summary");
+		document.querySelector("#list .state-failed").click();
+		atCrash + text("#summary") + text("#omitted") + text("#listNote") + document.querySelector("#member").selectedOptions[0].text;
+	}`))
+	testutil.Require(t, err)
+	want := regexp.MustCompile(`(?s) is down\. Of the other members, 999 show it as alive\..* 1 shows it as failed` +
+		`.*It leaves out \d+ of the 1000 members.* None of those stopped.* member's (\d+) changes.* · (\d+) changes`)
+	if match := want.FindStringSubmatch(got); match == nil || match[1] != match[2] {
+		t.Errorf("got %q, want %q with equal numbers", got, want)
+	}
+}
+
+func TestTracePageShowsWhatHasHappened(t *testing.T) {
+	browser := newBrowser(t)
 	// Each fault is selected in the list. The row of its member and the summary must then show it.
 	const selectFaults = `[...document.querySelectorAll("#faults li")].map((e) => {
 		e.click();
