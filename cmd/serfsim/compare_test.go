@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -71,6 +72,23 @@ func TestComparisonShowsTheFiguresOfBothClusters(t *testing.T) {
 			if !strings.Contains(text, start) || !strings.Contains(string(page), start) {
 				t.Errorf("%s: %q is missing from the page or from\n%s", options, f.Label(), text)
 			}
+		}
+	}
+}
+
+func TestComparisonShowsHowManyCrashesEachSideHad(t *testing.T) {
+	for scenario, label := range map[string]string{"crash": "crashes that were reported", "power-off": "lost power and were reported"} {
+		path := filepath.Join(t.TempDir(), "page.html")
+		_, text, _ := call(t, t.Context(), "run", "-nodes=10", "-for=5m", "-compare=suspicion_mult=40", "-out", path, scenario)
+		match := regexp.MustCompile(label + ` +5 of 5 +([1-4]) of ([1-4])\n`).FindStringSubmatch(text)
+		if match == nil || match[1] != match[2] {
+			t.Fatalf("want both totals and no change for %q in\n%s", label, text)
+		}
+		page, err := os.ReadFile(path)
+		testutil.Require(t, err)
+		want := fmt.Sprintf("%s</th><td>5 of 5</td><td>%s of %[2]s</td><td></td><td></td>", label, match[1])
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the page lacks %s", want)
 		}
 	}
 }

@@ -74,6 +74,10 @@ func (f *Figure) interval() (low, high float64) {
 	return f.Low, f.High
 }
 
+// haveSameTotal reports whether readers may see the difference of two figures. If one run has five
+// crashes and the other only two, "-60 %" would suggest that crashes were missed.
+func haveSameTotal(a, b *Figure) bool { return a.Of == b.Of }
+
 // isComparison reports whether the reports are the result of Compare.
 func isComparison(reports []*Report) bool {
 	return len(reports) == 3 && reports[2].Variant == variantDifference
@@ -91,7 +95,10 @@ func writeComparison(w io.Writer, a, b, d *Report) {
 			row = []string{b.Figures[k].Label(), "", b.Figures[k].amount()}
 		} else if k >= 0 {
 			row[0] = sharedLabel(row[0], b.Figures[k].Label())
-			row = append(append(row, b.Figures[k].amount()), d.Figures[d.counterpart(a, i)].change(f)...)
+			row = append(row, b.Figures[k].amount())
+			if haveSameTotal(f, &b.Figures[k]) {
+				row = append(row, d.Figures[d.counterpart(a, i)].change(f)...)
+			}
 		}
 		rows = append(rows, row)
 	}

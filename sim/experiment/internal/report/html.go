@@ -52,7 +52,7 @@ func writeGroup(b *strings.Builder, group []*Report, heading string) {
 	fmt.Fprintf(b, "<%s>%s</%[1]s>\n", heading, html.EscapeString(first.Title))
 	writeHeads(b, group)
 	for _, r := range group {
-		for _, t := range joinParts(r.Tables) {
+		for _, t := range turnParts(r.Tables) {
 			b.WriteString("<h3>" + html.EscapeString(t.Title) + "</h3>\n" + chart.Table(t.Head, t.Rows))
 		}
 	}
@@ -71,25 +71,35 @@ func writeGroup(b *strings.Builder, group []*Report, heading string) {
 	writeBands(b, shown)
 }
 
-// joinParts returns tables with the parts of each wide table side by side. Only a terminal needs
-// the parts, because a page can scroll.
-func joinParts(tables []Table) (joined []Table) {
+// turnParts returns tables with the parts of each wide table as one table. That is turned, so that
+// each figure has a row: a dozen long labels are unreadable as headings. A table with more than
+// besideColumns rows would be too wide when turned, and stays in parts.
+func turnParts(tables []Table) (turned []Table) {
 	for _, t := range tables {
-		if t.Whole == "" {
-			joined = append(joined, t)
+		if t.Whole == "" || len(t.Rows) > besideColumns {
+			turned = append(turned, t)
 			continue
 		}
-		if len(joined) == 0 || joined[len(joined)-1].Title != t.Whole {
-			joined = append(joined, Table{Title: t.Whole, Head: t.Head, Rows: slices.Clone(t.Rows)})
-			continue
+		if len(turned) == 0 || turned[len(turned)-1].Title != t.Whole {
+			turned = append(turned, Table{Title: t.Whole, Head: t.rowLabels()})
 		}
-		whole := &joined[len(joined)-1]
-		whole.Head = slices.Concat(whole.Head, t.Head[t.Repeated:])
-		for i, row := range t.Rows {
-			whole.Rows[i] = slices.Concat(whole.Rows[i], row[t.Repeated:])
-		}
+		whole := &turned[len(turned)-1]
+		whole.Rows = append(whole.Rows, transpose(append([][]string{t.Head}, t.Rows...))[t.Repeated:]...)
 	}
-	return joined
+	return turned
+}
+
+// rowLabels returns an empty corner, and for each row a label such as "nodes 5, loss 1%".
+func (t *Table) rowLabels() []string {
+	labels := []string{""}
+	for _, row := range t.Rows {
+		parts := make([]string, t.Repeated)
+		for i := range parts {
+			parts[i] = t.Head[i] + " " + row[i]
+		}
+		labels = append(labels, strings.Join(parts, ", "))
+	}
+	return labels
 }
 
 // headsMax is the maximum number of settings shown expanded at the top of the page.
@@ -185,7 +195,15 @@ func figures(group []*Report) string {
 		cells = append(cells, line)
 	}
 	if isComparison(group) {
-		cells = append(cells, changeCells(group[0], group[2], func(name string) int { return columns[place{name, 0}] }, len(head)))
+		at := func(name string) int { return columns[place{name, 0}] }
+		differences, changes := cells[len(cells)-1], changeCells(group[0], group[2], at, len(head))
+		for i := range group[0].Figures {
+			f := &group[0].Figures[i]
+			if k := group[1].counterpart(group[0], i); k >= 0 && !haveSameTotal(f, &group[1].Figures[k]) {
+				differences[at(f.Name)], changes[at(f.Name)] = "", ""
+			}
+		}
+		cells = append(cells, changes)
 	}
 	cells[0] = head
 	for i := range cells { // later reports may have more columns

@@ -2,6 +2,7 @@ package report
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -86,13 +87,18 @@ func TestPageHasTheChangesOfAComparison(t *testing.T) {
 	}
 }
 
-func TestPageJoinsThePartsOfATable(t *testing.T) {
+func TestPageHasARowForEachFigureOfAWideTable(t *testing.T) {
 	part := func(name, value string) Table {
 		return Table{Title: name, Whole: "all", Repeated: 1, Head: []string{"nodes", name}, Rows: [][]string{{"5", value}}}
 	}
 	other := Table{Title: "other"}
-	want := []Table{{Title: "all", Head: []string{"nodes", "a", "b"}, Rows: [][]string{{"5", "1", "2"}}}, other}
-	if got := joinParts([]Table{part("a", "1"), part("b", "2"), other}); !reflect.DeepEqual(got, want) {
+	want := []Table{{Title: "all", Head: []string{"", "nodes 5"}, Rows: [][]string{{"a", "1"}, {"b", "2"}}}, other}
+	if got := turnParts([]Table{part("a", "1"), part("b", "2"), other}); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+	long := part("a", "1")
+	long.Rows = slices.Repeat(long.Rows, besideColumns+1)
+	if got := turnParts([]Table{long, long}); !reflect.DeepEqual(got, []Table{long, long}) {
+		t.Errorf("with many combinations: got %v, want the parts", got)
 	}
 }

@@ -82,7 +82,15 @@ func (f *Figure) amount() string {
 		return NotMeasured
 	}
 	n := f.notation()
-	return n.withUnit(n.number(f.Value))
+	return n.withUnit(n.number(f.Value)) + f.total()
+}
+
+// total returns the end of "4 of 5", or "" if f does not count some of several cases.
+func (f *Figure) total() string {
+	if f.Of == 0 {
+		return ""
+	}
+	return " of " + (&Figure{Value: f.Of}).amount()
 }
 
 // bounds returns the confidence interval, in the unit of amount.
@@ -113,7 +121,7 @@ func (f *Figure) estimate(largest float64) string {
 		return NotMeasured
 	}
 	n := f.notationFor(largest)
-	text := n.withUnit(n.number(f.Value))
+	text := n.withUnit(n.number(f.Value)) + f.total()
 	if f.Bounded() {
 		text += " (" + n.number(f.Low) + " to " + n.number(f.High) + ")"
 	}

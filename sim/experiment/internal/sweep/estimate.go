@@ -67,8 +67,9 @@ func (s *summary) estimate(f report.Figure) (all report.Figure, seedsMin int) {
 		// f is the only measurement, so it keeps its own interval.
 		return f, seedsMin
 	case how.As == Count:
-		// Only the label changes, to differ from that of the sum in totals.
+		// The label changes, to differ from that of the sum in totals.
 		f.Text = f.Label() + ", per seed"
+		all.Of = s.cases[f.Name] / max(n, 1)
 	case how.As == Mean && samples != nil && samples.hasAllValues():
 		// Each sample has the same weight, even if its seed has fewer samples than others.
 		all = samples.Figure(f.Name, f.Unit)
@@ -112,7 +113,7 @@ func (s *summary) totals() (list []report.Figure) {
 			sum := math.Round(seeds.Mean() * float64(len(seeds.Values)))
 			list = append(list, report.Figure{
 				Key: f.Key + "_total", Name: f.Name + ", in all seeds",
-				Text: f.Label() + ", across all seeds", Value: sum,
+				Text: f.Label() + ", across all seeds", Value: sum, Of: s.cases[f.Name],
 			})
 		}
 	}
