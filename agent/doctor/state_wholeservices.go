@@ -66,7 +66,7 @@ func (r *run) checkLastRelease(s verdict.Service) {
 
 // reportInterrupted reports a version whose command has ended or is silent, as when CI kills a job.
 func (r *run) reportInterrupted(s verdict.Service, release verdict.Release) {
-	text := fmt.Sprintf("%s %s is not committed, and its release is no longer running; it is installed on %s",
+	text := fmt.Sprintf("%s %s is not committed, and serf release has ended or is not responding; the version is on %s",
 		quote(s.Name), quote(release.Version), memberNames(release.Members))
 	remedy := fmt.Sprintf("run serf release -list -service=%s to see whether the servers will revert; "+
 		"see the manual: reference/release.md#a-release-goes-wrong", journal.ShellWord(s.Name))

@@ -98,10 +98,8 @@ export function installOutcome(m, earlier) {
       if (hasReverted) return { service, look: 'warn', text: `reverted to ${service} ${after}` };
       if (old === after) return { service, look: false, text: `reinstalled ${service} ${after}` };
       return { service, look: false, text: `installed ${service} ${after}${old ? `, replacing ${old}` : ''}` };
-    } else if (after && commitState(m.tags, service) !== commitState(m.previous.tags, service)) {
-      const state = commitState(m.tags, service);
-      if (!state) return { service, look: false, text: `learned that ${service} ${after} is committed` };
-      if (state === 'interrupted') return { service, look: 'warn', text: `lost the release of ${service} ${after} before its commit` };
+    } else if (progress(m, service).interrupted && !progress(m.previous, service).interrupted) {
+      return { service, look: 'warn', text: `lost contact with the release of ${service} ${after}, which is not committed` };
     }
   }
   return null;

@@ -355,7 +355,8 @@ func restartAfterAChange(s *site) {
 func killARelease(s *site) {
 	testutil.Want(s, "the status of v1", s.release("v1")(), 0)
 	s.judges("ok", "All 5 members are alive.")
-	s.shows("#events", "learned that http v1 is committed")
+	s.shows("#service-list", "release: v1 on 3$")
+	s.lacks("#events", "uncommitted_")
 	testutil.WriteFile(s, s.path("web2.waits"), "")
 	s.release("v2")
 	s.shows("#service-list", "v2 is being installed on web2; 1 of 3 done")
@@ -364,9 +365,10 @@ func killARelease(s *site) {
 	testutil.Require(s, os.Remove(s.path("web2.waits")))
 	s.shows("h1", "http v2 is not committed")
 	s.shoot()
-	const text = "http v2 is not committed, and its release is no longer running"
+	const text = "http v2 is not committed, and serf release has ended or is not responding"
 	s.judges("warn", "Needs attention: "+text)
 	s.shows("#problems", text+".* Next: run serf release -list -service=http")
+	s.shows("#events", "lost contact with the release of http v2, which is not committed")
 	s.finds("warn +release +" + text)
 	s.shoot()
 	if got := s.db.Run(s, "release", "-list", "-service=http").Stdout; !strings.Contains(got, "v2  serving, not committed") {
