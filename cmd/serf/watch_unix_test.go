@@ -86,8 +86,8 @@ func needJobControl(t *testing.T) {
 	}
 }
 
-// alone matches the first line of the view of an agent without peers.
-const alone = `\AThis agent is the only member.*\n`
+// alone matches the first lines of the view of an agent without peers.
+const alone = `\AThis agent is the only member.*\nNext: to join other members.*\n`
 
 func TestWatchFollowsClusterInTerminal(t *testing.T) {
 	t.Parallel()
@@ -101,7 +101,7 @@ func TestWatchFollowsClusterInTerminal(t *testing.T) {
 	w := newTerminal(t, 80, 24)
 	w.run("serf watch -rpc-addr=" + m[2])
 	w.shows(alone + `1 alive {49}n1 · health 0 · \d\d:\d\d:\d\d\n-{80}\n` +
-		`\d\d:\d\d:\d\d  user         deploy  v1\.2\n\d\d:\d\d:\d\d  member-join  n1\n\n{18}q quit\n\z`)
+		`\d\d:\d\d:\d\d  user         deploy  v1\.2\n\d\d:\d\d:\d\d  member-join  n1\n\n{17}q quit\n\z`)
 	n2 := startAgent(program{}, "n2", "-join="+m[1], "-tag", "role=web")
 	defer n2.stop()
 	w.shows(`\A2 alive (.*\n)*.*  member-join  (n1, )?n2$`)
@@ -109,7 +109,7 @@ func TestWatchFollowsClusterInTerminal(t *testing.T) {
 	n2.signals <- os.Interrupt
 	w.shows(alone + `1 alive  1 left .*\nleft  n2  127\.0\.0\.1:\d+  \d+s  role=web\n-{80}\n\S+  member-leave +n2$`)
 	w.tmux("resize-window", "-x", "40", "-y", "10")
-	w.shows(alone + `1 alive  1 left .*\nleft  n2  127\.0\.0\.1:\d+  \d+s.*\n-{40}\n(.*\n){5}q quit\n\z`)
+	w.shows(alone + `1 alive  1 left .*\nleft  n2  127\.0\.0\.1:\d+  \d+s.*\n-{40}\n(.*\n){4}q quit\n\z`)
 
 	n1.stop()
 	n1.checkExit(t, 1)

@@ -198,7 +198,8 @@ func TestSweepEndsAfterWriteError(t *testing.T) {
 }
 
 func TestSummaryIgnoresUnmeasuredValues(t *testing.T) {
-	s := summary{scenario: sum{}, figures: make(map[string]*report.Sample), seedsWith: make(map[string]int)}
+	s := summary{scenario: sum{}, figures: make(map[string]*report.Sample), seedsWith: make(map[string]int),
+		cases: make(map[string]float64)}
 	for _, v := range []float64{math.NaN(), 2, 4} {
 		found := &report.Report{Figures: []report.Figure{{Name: "n", Value: v}}}
 		s.add(&storedResult{Found: found})
