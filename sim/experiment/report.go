@@ -30,6 +30,7 @@ type Report = report.Report
 //	Text      string  // describes it to readers; if it is empty, Name does
 //	Value     float64 // NaN or infinite if nothing was measured
 //	Unit      string
+//	Of        float64 // the total if Value counts some of several cases, as in "4 of 5"; otherwise 0
 //	Low, High float64 // the 95 % confidence interval; equal if Value is not an estimate
 //	Expected  float64 // the published or derived value
 //	Source    string  // the origin of Expected; empty if there is no expected value
