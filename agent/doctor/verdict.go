@@ -53,8 +53,8 @@ var localSummaries = map[string]string{
 	"values":   "its values have a problem",
 }
 
-// localConcerns returns the concerns for the warnings in Config.LocalFindings. Their texts can quote
-// scripts and servers, and clients that may not run a doctor can read a verdict.
+// localConcerns returns the concerns for the warnings in Config.LocalFindings. Their texts can
+// quote scripts and servers, and clients that may not run a doctor can read a verdict.
 func (d *Doctor) localConcerns() (list []verdict.Concern) {
 	if d.cfg.LocalFindings == nil {
 		return nil

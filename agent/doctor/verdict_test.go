@@ -91,8 +91,8 @@ func troubleOf(members []*agent.Member) string {
 	return ""
 }
 
-// checkGuidance requires that a verdict which is not OK leads to its cause and a next step, and that
-// each concern is a finding of doctor with the same remedy.
+// checkGuidance requires that a verdict which is not OK leads to its cause and a next step, and
+// that each concern is a finding of doctor with the same remedy.
 func checkGuidance(t *testing.T, v verdict.Verdict, findings []Check) {
 	t.Helper()
 	if (v.Result == verdict.OK) != (v.Remedy == "") {

@@ -131,8 +131,8 @@ func Of(view agent.RatedView) Verdict {
 }
 
 // IsPlain reports that m has no tag of a service that is out or drained, or whose last release has
-// not succeeded yet. It is much faster than listing the services, and true for nearly all members of a
-// large cluster.
+// not succeeded yet. It is much faster than listing the services, and true for nearly all members
+// of a large cluster.
 func IsPlain(m *agent.Member) bool {
 	for key, value := range m.Tags {
 		if servicetag.IsOutKey(key) || servicetag.IsProgressKey(key) || value == servicetag.Unfinished {

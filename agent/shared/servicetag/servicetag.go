@@ -48,8 +48,8 @@ const (
 	uncommittedPrefix = "uncommitted_"
 )
 
-// These are the values of uncommitted_NAME. Interrupted means that the version has a lease, and that
-// its command has ended or is silent.
+// These are the values of uncommitted_NAME. Interrupted means that the version has a lease, and
+// that its command has ended or is silent.
 const Installed, Interrupted = "installed", "interrupted"
 
 // These are the values of deploying_NAME during an install. A server that is held may pass its

@@ -325,7 +325,7 @@ func setLongValues(s *site) {
 	for _, width := range []int64{390, 1360} {
 		testutil.Require(s, chromedp.Do(s.tab, chromedp.EmulateViewport(width, 844)))
 		for name, text := range texts {
-			// A browser copies the text of the selection, in which CSS decides what becomes of spaces.
+			// A browser copies the selection, in which CSS decides what becomes of spaces.
 			got := s.evaluate(fmt.Sprintf(`{
 				const row = [...document.querySelectorAll("#value-list tbody tr")].find((r) => r.cells[0].textContent === %q);
 				getSelection().selectAllChildren(row.cells[1].firstChild);
