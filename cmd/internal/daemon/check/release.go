@@ -77,7 +77,8 @@ func (s *Status) noteRelease(r releasing, isReturning bool) {
 func (m *Monitor) dropProgress(announced map[string]string) {
 	for _, name := range m.released {
 		n := servicetag.Name(name)
-		for _, key := range []string{n.DeployKey(), n.InstallKey(), n.RevertKey(), n.FailedKey(), n.UndoneKey()} {
+		keys := []string{n.DeployKey(), n.InstallKey(), n.RevertKey(), n.FailedKey(), n.UndoneKey(), n.UncommittedKey()}
+		for _, key := range keys {
 			delete(announced, key)
 		}
 	}
@@ -103,5 +104,6 @@ func (m *Monitor) addVersions(announced map[string]string) {
 		m.addTag(announced, service.FailedKey(), r.Failed, "the web page does not show that the release failed")
 		m.addTag(announced, service.UndoneKey(), r.Undone, "the web page does not show that the release was undone")
 		m.addTag(announced, service.InstallKey(), r.Installing, "the web page does not show which version is being installed")
+		m.addTag(announced, service.UncommittedKey(), r.UncommittedTag(), "the web page does not show that the version is not committed")
 	}
 }
