@@ -111,7 +111,7 @@ func TestCopiedTagsDoNotDescribeARelease(t *testing.T) {
 		m.Set(mustParse(t, "http=tcp", "jobs=tcp"), time.Minute)
 		m.Announce("http", release.Announcement{}) // a new host
 		tags := map[string]string{"port_http": "80", "failed_jobs": "3"}
-		for _, prefix := range []string{"deploying", "installing", "reverting", "failed", "undone"} {
+		for _, prefix := range []string{"deploying", "installing", "reverting", "failed", "undone", "uncommitted"} {
 			tags[prefix+"_http"] = "v0"
 		}
 		m.Open(netip.IPv6Loopback(), tags)
