@@ -56,8 +56,12 @@ func (r *reloader) effectOf(ctx context.Context, before processes, failure error
 	if showsLoads(before.pid) {
 		return r.visibleEffect(ctx, before)
 	}
-	// A program that rejects a text silently looks like a slow one, but never gets a new process.
 	after, _ := lookAt(r.pidFile)
+	if showsLoads(after.pid) {
+		// The command may have started it with this text, or a boot with an earlier one.
+		return effectLate
+	}
+	// A program that rejects a text silently looks like a slow one, but never gets a new process.
 	isSilent := r.lateSince != nil && len(after.newSince(*r.lateSince)) == 0
 	if isLate(failure) && !isSilent {
 		return effectLate
@@ -75,7 +79,7 @@ func (r *reloader) visibleEffect(ctx context.Context, before processes) effect {
 	switch {
 	case after.isLoading:
 		return effectLate
-	case len(after.newSince(before)) > 0:
+	case len(after.newSince(before)) > 0 && !after.hasReplacedAWorker(before):
 		return effectLoaded
 	case after.pid == before.pid && !isStopped(after.pid):
 		return effectNone

@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"slices"
 	"text/template"
 	"text/template/parse"
 )
@@ -21,12 +22,16 @@ func (p *page) testedValue(name string, fallback ...string) (string, error) {
 // otherwise never be false, and a server without a value of its own would freeze the file.
 func markTestedValues(t *template.Template) {
 	for _, part := range t.Templates() {
-		variables := map[string]*parse.PipeNode{}
+		variables := map[string][]*parse.PipeNode{}
 		walk(part.Root, func(n parse.Node) {
 			switch n := n.(type) {
 			case *parse.ActionNode:
 				if len(n.Pipe.Decl) == 1 {
-					variables[n.Pipe.Decl[0].Ident[0]] = n.Pipe
+					name := n.Pipe.Decl[0].Ident[0]
+					if !n.Pipe.IsAssign { // an assignment may be in a branch that is not taken
+						delete(variables, name)
+					}
+					variables[name] = append(variables[name], n.Pipe)
 				}
 			case *parse.IfNode:
 				markTested(n.Pipe, variables)
@@ -43,24 +48,28 @@ func markTestedValues(t *template.Template) {
 
 // markTested marks the calls of "value" whose results are the condition. It removes each assignment
 // that it has followed from variables, because one can refer to its own variable.
-func markTested(condition parse.Node, variables map[string]*parse.PipeNode) {
+func markTested(condition parse.Node, variables map[string][]*parse.PipeNode) {
 	switch n := condition.(type) {
 	case *parse.IdentifierNode:
 		if n.Ident == "value" {
 			n.Ident = "testedValue"
 		}
 	case *parse.VariableNode:
-		if pipe := variables[n.String()]; pipe != nil {
-			delete(variables, n.String())
+		pipes := variables[n.String()]
+		delete(variables, n.String())
+		for _, pipe := range pipes {
 			markTested(pipe, variables)
 		}
 	case *parse.PipeNode:
-		args := n.Cmds[len(n.Cmds)-1].Args
-		if !isFunction(args[0], "and") && !isFunction(args[0], "or") && !isFunction(args[0], "not") {
-			args = args[:1]
-		}
-		for _, arg := range args {
-			markTested(arg, variables)
+		for _, command := range slices.Backward(n.Cmds) {
+			first := command.Args[0]
+			if !isFunction(first, "and") && !isFunction(first, "or") && !isFunction(first, "not") {
+				markTested(first, variables)
+				return
+			}
+			for _, arg := range command.Args { // the command before it gives the last one
+				markTested(arg, variables)
+			}
 		}
 	}
 }

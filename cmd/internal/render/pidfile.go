@@ -61,6 +61,14 @@ func (p processes) hasLoaded(found, previous []int) bool {
 	return isNginx(p.pid) || slices.ContainsFunc(found, func(pid int) bool { return slices.Contains(previous, pid) })
 }
 
+// hasReplacedAWorker reports whether the only new process of nginx replaces one that has crashed. A
+// load would have replaced the other workers too.
+func (p processes) hasReplacedAWorker(old processes) bool {
+	hasExited := func(pid int) bool { return !slices.Contains(p.children, pid) }
+	return p.pid == old.pid && len(p.newSince(old)) == 1 &&
+		slices.ContainsFunc(old.children, hasExited) && slices.ContainsFunc(old.children, isActiveNginxWorker)
+}
+
 // continues reports whether p is the program that has completed a reload as last, and has not
 // been restarted since.
 func (p processes) continues(last processes) bool {

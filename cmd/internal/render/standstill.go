@@ -1,10 +1,16 @@
 package render
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // standstill has the tests that have failed since the program last loaded a text.
 type standstill struct {
 	values, previousFile failedTests
+	turn                 int // counts the failed tests of values
+	// servers is the digest of those that the program had, or else of those in the first test.
+	servers string
 	// mark is set from the first test of which nginx or HAProxy has loaded nothing.
 	mark stuckMark
 }
@@ -12,6 +18,19 @@ type standstill struct {
 func (s *standstill) end() {
 	s.mark.clear()
 	*s = standstill{}
+}
+
+// noteFailedValues records a failed test of values with the servers tested. loaded are those that
+// the program has, or "".
+func (s *standstill) noteFailedValues(l *layout, loaded, tested string, t timing) {
+	if s.values.isFirst(l) {
+		s.turn = 0
+		s.servers = cmp.Or(loaded, tested)
+	}
+	s.turn++
+	if s.values.isDue(l) {
+		s.values.add(l, t)
+	}
 }
 
 // failedTests spaces out the tests of one kind.
