@@ -66,3 +66,15 @@ func TestCommandForManyDeadMembersStaysShort(t *testing.T) {
 		t.Errorf("got %q, want the end %q", got, want)
 	}
 }
+
+func TestPrivateMembersAreNotCalledFailed(t *testing.T) {
+	e := healthyEvidence()
+	e.private = []*peer{{name: "web1"}, {name: "web2"}}
+	var texts []string
+	for _, c := range conclude(e) {
+		if c.ID == "cluster" && c.Result == Warn {
+			texts = append(texts, c.Text)
+		}
+	}
+	testutil.WantList(t, "warnings", texts, "2 members (web1, web2): absent, and not pruned")
+}
