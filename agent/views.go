@@ -22,7 +22,8 @@ func (a *Agent) View() *View { return a.views.Latest() }
 //	}
 //
 // There is a new view within a millisecond of each change. The agent keeps the latest 256, or fewer
-// in clusters of more than 256 members. A reader that falls further behind misses the oldest ones.
+// in clusters of more than 256 members. A remembered member counts as 14, so an agent with
+// thousands may keep only one view. A reader that falls further behind misses the oldest ones.
 // Changed returns a view that is waiting even if ctx has ended. It returns [ErrClosed] after the
 // last view of an agent that has stopped.
 func (a *Agent) Changed(ctx context.Context, since *View) (*View, error) {
