@@ -57,7 +57,24 @@ func (l *List) observe(now time.Time, v View) (ignored []Change) {
 		l.remove(name, reason)
 		ignored = append(ignored, Change{Server: e.Server, Reason: reason})
 	}
-	return ignored
+	return append(ignored, l.removeLockedOutOfLast(now, v, status)...)
+}
+
+// removeLockedOutOfLast removes the locked-out servers that are only in l.Last. Suppose that an
+// operator deletes the port tag of the only server, and then locks it out. It has no entry by then.
+func (l *List) removeLockedOutOfLast(now time.Time, v View, status map[string]string) (removed []Change) {
+	if !v.isNearSwitch(now) {
+		return nil
+	}
+	for _, s := range l.Last {
+		m := Member{Name: s.Name, Status: status[s.Name]}
+		isPruned := m.Status == "" && !v.WithoutTags[s.Name]
+		if l.Known[s.Name] == nil && (isPruned || m.Status == "left" || v.isLockingOut(now, m)) {
+			l.remove(s.Name, reasonLockedOut)
+			removed = append(removed, Change{Server: s, Reason: reasonLockedOut})
+		}
+	}
+	return removed
 }
 
 // remove deletes the entry of a server. If no other server works, the previous list is kept with

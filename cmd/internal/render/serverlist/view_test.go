@@ -95,3 +95,24 @@ func TestServersThatLeftBeforeALockOutAreNeverKept(t *testing.T) {
 		testutil.Want(t, "the last list", strings.Join(namesOf(l.Last), " "), want)
 	}
 }
+
+// A list keeps its last server even if that no longer announces the service.
+func TestLockOutRemovesALastServerThatHasNoEntry(t *testing.T) {
+	for _, lost := range []string{"untagged", "excluded"} {
+		for view, want := range map[string]string{
+			"switched -a":                        "",
+			"switched a,leaving," + lost + " -a": "",
+			"switched a,left," + lost:            "",
+			"switched a," + lost:                 "a",
+			"switched a,failed," + lost:          "a",
+			"-a":                                 "a",
+		} {
+			t.Run(lost+": "+view, func(t *testing.T) {
+				play(t, &List{Service: "http"}, []step{
+					{view: "a b,untagged c,untagged", want: "a"}, {view: "a," + lost, want: "a"},
+					{view: view, want: want}, {view: "away", want: want},
+				})
+			})
+		}
+	}
+}
