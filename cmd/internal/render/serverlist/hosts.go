@@ -138,7 +138,7 @@ func (v indexedView) reasonToRemove(now time.Time, known host) string {
 	switch {
 	case m == nil:
 		return v.reasonForAbsence(now, known)
-	case v.isLockingOut(now, *m):
+	case v.isLockingOut(now, *m), v.hasLeftBeforeSwitch(*m, known.Seen):
 		return reasonLockedOut
 	case m.hasLeft() && !m.Excluded && !m.WasForced && v.mayRestart(now, known):
 		// A rolling restart of the agents must not change the file.

@@ -79,3 +79,16 @@ func TestOnlyATrustedViewMarksAHostAsFailed(t *testing.T) {
 		}
 	}
 }
+
+// A lock-out does not prune the members that have left if they are many.
+func TestHostThatLeftBeforeALockOutIsNotRestarting(t *testing.T) {
+	for switchedAfter, want := range map[time.Duration]string{time.Second: "b", -time.Second: "a b"} {
+		var h Hosts
+		h.Update(start, parseView("a b"))
+		v := parseView("a,left b")
+		v.KeySwitchedAt = start.Add(switchedAfter)
+		if got := namesOf(h.Update(start.Add(2*time.Second), v).Listed); !slices.Equal(got, strings.Fields(want)) {
+			t.Errorf("a switch after %v: got %q, want %q", switchedAfter, got, want)
+		}
+	}
+}
