@@ -55,8 +55,8 @@ func serverChecks(services []check.Status, releases []wire.ReleaseStatus, view a
 	return slices.Concat(serviceChecks(services), lost, releaseChecks(releases))
 }
 
-// cannotLearnVersion reports whether this server has no version, and no alive member announces one. A
-// doubtful view may lack such a member.
+// cannotLearnVersion reports whether this server has no version, and no other alive member announces
+// one. A doubtful view may lack such a member. This server's own tag may be a copy from a dead host.
 func cannotLearnVersion(r wire.ReleaseStatus, view agent.RatedView) bool {
 	isNew := r.Version == "" && r.Wanted == "" && r.State != "installing"
 	hasOtherFault := r.Behind || r.RecordError != "" || r.FileError != ""
@@ -65,7 +65,7 @@ func cannotLearnVersion(r wire.ReleaseStatus, view agent.RatedView) bool {
 	}
 	key := servicetag.Name(r.Service).VersionKey()
 	return !slices.ContainsFunc(view.Known(), func(m *agent.Member) bool {
-		return m.Status == agent.StatusAlive && m.Tags[key] != ""
+		return m.Name != view.Local.Name && m.Status == agent.StatusAlive && m.Tags[key] != ""
 	})
 }
 

@@ -24,6 +24,7 @@ func TestNewServerWithoutAnotherIsToldToRelease(t *testing.T) {
 		return &agent.Member{Name: name, Status: status, Tags: map[string]string{"port_http": "80", "release_http": version}}
 	}
 	dead := server("web1", agent.StatusFailed, "v1")
+	local := server("new", agent.StatusAlive, "v1")
 	empty := check.Status{Name: "http", Reason: "status 502"}
 	serving := check.Status{Name: "http", Up: true, PassedAt: time.Now()}
 	crashed := check.Status{Name: "http", Reason: "status 502", PassedAt: time.Now()}
@@ -45,13 +46,14 @@ func TestNewServerWithoutAnotherIsToldToRelease(t *testing.T) {
 			},
 		},
 		"two new servers":              {service: empty, others: []*agent.Member{server("web2", agent.StatusAlive, ""), server("web3", agent.StatusAlive, "")}, want: lost + down + remedy},
+		"its own tag was copied":       {service: empty, others: []*agent.Member{local}, want: lost + down + alone},
 		"another server is alive":      {service: empty, others: []*agent.Member{dead, server("web2", agent.StatusAlive, "v1")}, want: blamed},
 		"the agent has not joined":     {service: empty, quality: agent.ViewJoining, want: blamed},
 		"it knows the version":         {service: empty, wanted: "v1", others: []*agent.Member{dead}, want: blamed},
 		"a site without releases":      {service: serving},
 		"a crash without any releases": {service: crashed, want: blamed},
 	} {
-		view := agent.RatedView{View: &agent.View{Members: c.others}, Quality: c.quality}
+		view := agent.RatedView{View: &agent.View{Local: local, Members: c.others}, Quality: c.quality}
 		var warnings []string
 		for _, f := range serverChecks([]check.Status{c.service}, []wire.ReleaseStatus{{Service: "http", Wanted: c.wanted}}, view) {
 			if f.Result != doctor.OK {
