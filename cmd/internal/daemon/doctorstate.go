@@ -73,6 +73,8 @@ func withoutErrorTexts(statuses []wire.ReleaseStatus) []wire.ReleaseStatus {
 func summaryOf(c doctor.Check) string {
 	file := journal.QuoteUnprintable(c.File)
 	switch {
+	case c.Summary != "":
+		return c.Summary
 	case c.ID == "release", c.ID == "values":
 		// After withoutErrorTexts, these have only names, versions, paths and errors of the system.
 		return c.Text
@@ -83,7 +85,7 @@ func summaryOf(c doctor.Check) string {
 	case c.Code == "list-current":
 		return file + " lists the current servers, but a change has not been applied"
 	}
-	return c.Summary
+	return ""
 }
 
 // currentHandlerChecks is handlerChecks without the finding about dropped events. That finding never

@@ -83,6 +83,8 @@ func TestVerdictHasTheCauseButNoOutputOfScripts(t *testing.T) {
 		releaseChecks(withoutErrorTexts([]wire.ReleaseStatus{
 			{Behind: true, Error: secret, FileError: secret, RecordError: secret}, {State: "held", Error: secret},
 		})),
+		serverChecks([]check.Status{{Name: "new", Reason: secret}}, []wire.ReleaseStatus{{Service: "new"}},
+			agent.RatedView{View: new(agent.View)}),
 		valueChecks(values.Status{InUse: true, Values: 1, Stale: "it cannot fetch them"}),
 	)
 	for _, report := range []rpc.RenderReport{{Problem: secret}, {Problem: secret, IsRejected: true}, {Warning: secret}} {

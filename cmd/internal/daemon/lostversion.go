@@ -40,8 +40,10 @@ func serverChecks(services []check.Status, releases []wire.ReleaseStatus, view a
 		if lastVersions != "" {
 			text += " (" + lastVersions + ")"
 		}
+		summary := text
 		if awaitsInstall {
-			text += ", so this server has not installed any, and is reported as down: " + s.Reason
+			summary += ", so this server has not installed any, and is reported as down"
+			text = summary + ": " + s.Reason
 			services = slices.Delete(slices.Clone(services), i, i+1)
 		}
 		flags := []string{"-service=" + r.Service}
@@ -49,7 +51,7 @@ func serverChecks(services []check.Status, releases []wire.ReleaseStatus, view a
 			flags = append(flags, "-min-up=0") // the only server needs it, and serves nothing yet
 		}
 		remedy := "release again with serf release " + strings.Join(flags, " ") + " VERSION"
-		lost = append(lost, doctor.Check{ID: "release", Result: doctor.Warn, Text: text, Remedy: remedy})
+		lost = append(lost, doctor.Check{ID: "release", Result: doctor.Warn, Text: text, Summary: summary, Remedy: remedy})
 		releases = slices.DeleteFunc(slices.Clone(releases), func(other wire.ReleaseStatus) bool { return other.Service == r.Service })
 	}
 	return slices.Concat(serviceChecks(services), lost, releaseChecks(releases))
