@@ -92,9 +92,9 @@ func (s *Store) record(changes map[string]valuetable.Change) {
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		c := changes[name]
 		s.cfg.Log.Printf(journal.Info, component, "%s%s", describeChange(name, c), s.lateNote(c))
-		// An agent without a file receives all values at its start. An event would blame their
-		// authors for a change at that time.
-		isFirstCopy := !s.hadFile && !s.current.isSet() && c.Previous == "" && s.precedesStart(c)
+		// An agent without a snapshot receives all values at each start. An event would blame
+		// their authors for a change at that time.
+		isFirstCopy := s.disk == nil && !s.current.isSet() && c.Previous == "" && s.precedesStart(c)
 		if !isFirstCopy {
 			news[name] = c
 		}

@@ -58,6 +58,21 @@ func TestMissedChangeSaysWhenItWasMade(t *testing.T) {
 	})
 }
 
+func TestMissedFirstValueIsAnEventWithASnapshot(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		s.crash(1)
+		s.Pass(time.Minute)
+		s.setAs("alice", "on")
+		s.Pass(10 * time.Second)
+		s.start(1)
+		s.Pass(time.Minute)
+		const want = `"on" by alice on n0 (changed earlier, at `
+		if got := s.summaries(1); len(got) != 1 || !strings.HasPrefix(got[0], want) {
+			s.t.Errorf("got the events %q, want one that begins with %q", got, want)
+		}
+	})
+}
+
 func TestSummaryMarksATruncatedText(t *testing.T) {
 	withSite(t, 2, func(s *site) {
 		s.setAs("alice", strings.Repeat("é", 81))
