@@ -69,7 +69,7 @@ func (s *summary) estimate(f report.Figure) (all report.Figure, seedsMin int) {
 	case how.As == Count:
 		// The label changes, to differ from that of the sum in totals.
 		f.Text = f.Label() + ", per seed"
-		all.Of = s.cases[f.Name] / max(n, 1)
+		all.Of = s.allCases(f) / max(n, 1)
 	case how.As == Mean && samples != nil && samples.hasAllValues():
 		// Each sample has the same weight, even if its seed has fewer samples than others.
 		all = samples.Figure(f.Name, f.Unit)
@@ -113,11 +113,23 @@ func (s *summary) totals() (list []report.Figure) {
 			sum := math.Round(seeds.Mean() * float64(len(seeds.Values)))
 			list = append(list, report.Figure{
 				Key: f.Key + "_total", Name: f.Name + ", in all seeds",
-				Text: f.Label() + ", across all seeds", Value: sum, Of: s.cases[f.Name],
+				Text: f.Label() + ", across all seeds", Value: sum, Of: s.allCases(f),
 			})
 		}
 	}
 	return list
+}
+
+// allCases returns the sum of f.Of over the seeds, or 0 if one lacks it. If an older build began
+// the sweep, the sum of the other seeds would give "20 of 10".
+func (s *summary) allCases(f report.Figure) (sum float64) {
+	for _, of := range s.cases[f.Name] {
+		if of == 0 {
+			return 0
+		}
+		sum += of
+	}
+	return sum
 }
 
 // samples returns the values of the distribution with a key, or nil if there is none. s.first must

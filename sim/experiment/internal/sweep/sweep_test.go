@@ -199,12 +199,28 @@ func TestSweepEndsAfterWriteError(t *testing.T) {
 
 func TestSummaryIgnoresUnmeasuredValues(t *testing.T) {
 	s := summary{scenario: sum{}, figures: make(map[string]*report.Sample), seedsWith: make(map[string]int),
-		cases: make(map[string]float64)}
+		cases: make(map[string][]float64)}
 	for _, v := range []float64{math.NaN(), 2, 4} {
 		found := &report.Report{Figures: []report.Figure{{Name: "n", Value: v}}}
 		s.add(&storedResult{Found: found})
 	}
 	if f := s.figure(s.first.Figures[0]); f.Value != 3 {
 		t.Errorf("the mean is %v, want 3", f.Value)
+	}
+}
+
+func TestSummaryHasATotalOnlyIfEachSeedHasOne(t *testing.T) {
+	for _, c := range []struct {
+		totals []float64
+		want   float64
+	}{{[]float64{5, 5, 5}, 15}, {[]float64{0, 5, 5}, 0}, {[]float64{5, 0, 5}, 0}} {
+		s := summary{scenario: sum{}, figures: make(map[string]*report.Sample), seedsWith: make(map[string]int),
+			cases: make(map[string][]float64), pooled: map[string]Pooling{"n": {As: Count}}}
+		for _, of := range c.totals {
+			s.add(&storedResult{Found: &report.Report{Figures: []report.Figure{{Key: "n", Name: "n", Value: 4, Of: of}}}})
+		}
+		if all, each := s.totals()[0].Of, s.figure(s.order[0]).Of; all != c.want || each != c.want/3 {
+			t.Errorf("the totals %v give %v, and %v per seed; want %v", c.totals, all, each, c.want)
+		}
 	}
 }
