@@ -36,11 +36,11 @@ func evaluate[T any](ctx context.Context, t *testing.T, script string) T {
 	return value
 }
 
-const handlerHeading = "Needs attention: host0001: a handler fails"
+const handlerHeading = "Needs attention: host0001: the handler for user:deploy has failed"
 
 // withHandlerConcern gives the verdict the concern of an agent whose event handler fails.
 func withHandlerConcern(c *Config) {
-	concern := verdict.Concern{ID: "handlers", Member: "host0001", Text: "host0001: a handler fails"}
+	concern := verdict.Concern{ID: "handlers", Member: "host0001", Text: "host0001: the handler for user:deploy has failed"}
 	c.Verdict = func() verdict.Verdict { return verdict.Of(c.Agent.RatedView()).With([]verdict.Concern{concern}) }
 }
 
@@ -54,7 +54,7 @@ func TestPageExplainsAnIncident(t *testing.T) {
 	ctx := openPage(t, address, 1440, 900)
 	waitForHeading(ctx, t, handlerHeading)
 	waitForText(ctx, t, "#problems", "Handler for user:deployexit status 1, 2 of 3 runs failed", "still running, 7 events waiting")
-	waitFor(ctx, t, "no second item for a handler", "!document.querySelector('#problems').textContent.includes('a handler fails')")
+	waitFor(ctx, t, "no second item for a handler", "!document.querySelector('#problems').textContent.includes('the handler for')")
 
 	members[1] = newMember("host0002", eventbus.StatusAlive, "role", "web", "version", "1.4.3", "a", "1", "b", "2", "c", "3")
 	f.set(members...)
@@ -171,4 +171,22 @@ func TestTextIsNotTruncatedInsideAnEmoji(t *testing.T) {
 	start := strings.Repeat("x", 509)
 	f.events <- eventbus.Event{Type: eventbus.User, Name: "note", Payload: []byte(start + "👩‍🔧")}
 	waitForText(ctx, t, "#events", start+"…")
+}
+
+func TestEachHandlerHasItsOwnNextStep(t *testing.T) {
+	now := time.Now()
+	concerns := []verdict.Concern{
+		{ID: "handlers", Member: "host0001", Text: "host0001: the handler for query may be hung", Remedy: "kill it"},
+		{ID: "handlers", Member: "host0001", Text: "host0001: the handler for user:deploy has failed", Remedy: "read the log"},
+	}
+	address := serve(t, newFake(cluster(3)...),
+		withHandlers(
+			HandlerStatus{Filters: "user", Runs: 9, Failed: 1, LastError: "exit status 1", LastFailure: now}, // has recovered
+			HandlerStatus{Filters: "user:deploy", Runs: 1, Failed: 1, FailedInRow: 1, LastError: "exit status 2", LastFailure: now},
+			HandlerStatus{Filters: "query", RunningSince: now.Add(-time.Hour)}),
+		func(c *Config) {
+			c.Verdict = func() verdict.Verdict { return verdict.Of(c.Agent.RatedView()).With(concerns) }
+		})
+	ctx := openPage(t, address, 1440, 900)
+	waitForText(ctx, t, "#problems", "1 of 9 runs failedfailed", "1 of 1 run failedNext: read the log", "may be hungNext: kill it")
 }
