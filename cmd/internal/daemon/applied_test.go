@@ -173,6 +173,16 @@ func TestStoppedRenderOutlastsARestartOfItsAgent(t *testing.T) {
 	})
 }
 
+func TestStoppedRenderDoesNotVouchForItsLastText(t *testing.T) {
+	withValueSite(t, func(s *valueSite) {
+		// The operator may fail this host over by hand, and undo the change later.
+		s.hosts[1].endRender()
+		s.set("host=db2")
+		s.wantOutcome(s.set("host=db1"), false, "Applied by: n2, n3",
+			"Not applied by n1: host in FILE: serf render has exited or is frozen"+ifRetiredHint)
+	})
+}
+
 func TestRenderThatWaitsForAnotherValueIsNamed(t *testing.T) {
 	for template, want := range map[string]string{
 		`{{value "new"}}{{value "host"}}`:               "host",

@@ -69,12 +69,13 @@ func (f *renderedFiles) addValueUses(uses map[string]valuetable.Use, text func(s
 func (r *renderReport) stateOf(name, text string) (_ valuetable.UseState, reason string) {
 	v, place := r.Values[name], cmp.Or(name, "a value")+" in "+r.File
 	switch isCurrent := v.Text == text; {
+	case r.isGone(time.Now()):
+		// Its last report proves nothing: the operator may have failed this host over by hand since.
+		return valuetable.UseFailed, place + ": serf render has exited or is frozen" + ifRetired
 	case isCurrent && v.IsLoaded && v.Doubt != "":
 		return valuetable.UseApplied, r.File + ": " + v.Doubt
 	case isCurrent && v.IsLoaded:
 		return valuetable.UseApplied, ""
-	case r.isGone(time.Now()):
-		return valuetable.UseFailed, place + ": serf render has exited or is frozen" + ifRetired
 	case isCurrent && v.Failure != "":
 		return valuetable.UseFailed, place + ": " + v.Failure
 	}
