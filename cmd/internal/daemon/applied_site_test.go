@@ -147,6 +147,7 @@ type valueHost struct {
 
 	process    *agentProcess // nil while the agent is stopped
 	stopRender func()        // nil while render is stopped
+	reread     chan os.Signal
 	renderLog  siteLog
 
 	mu    sync.Mutex
@@ -298,8 +299,9 @@ func (h *valueHost) startRender() {
 		content, _ := os.ReadFile(h.path("out")) // a program rejects a missing file
 		return string(content)
 	}
+	h.reread = make(chan os.Signal)
 	o := render.Options{
-		Template: h.path("template"), Out: h.path("out"), Reload: h.reload,
+		Template: h.path("template"), Out: h.path("out"), Reload: h.reload, Reread: h.reread,
 		RunReload: func(ctx context.Context) error { return h.balancer.load(ctx, readFile) },
 		Stderr:    &h.renderLog, Connect: h.connect,
 	}

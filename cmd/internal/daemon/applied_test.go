@@ -183,6 +183,37 @@ func TestStoppedRenderDoesNotVouchForItsLastText(t *testing.T) {
 	})
 }
 
+func TestNameThatOnlyTheLoadedTemplateReadsIsNotApplied(t *testing.T) {
+	const rejected = `host=` + rejectedHost + `,port={{value "port"}}`
+	for _, c := range []struct {
+		template  string
+		isRestart bool
+		want      string
+	}{
+		{rejected, false, "host in FILE: the reload failed"},
+		{rejected, true, "a value in FILE: the reload failed"},
+		{`host={{value "renamed"}}`, true, "a value in FILE: the template fails, or waits for a server or value"},
+	} {
+		withValueSite(t, func(s *valueSite) {
+			h := s.hosts[1]
+			edit := func(template string) {
+				testutil.WriteFile(s.t, h.path("template"), template)
+				if c.isRestart {
+					h.endRender()
+					h.startRender()
+				} else {
+					h.reread <- os.Interrupt // any signal will do
+				}
+				s.Pass(15 * time.Second)
+			}
+			edit(c.template)
+			s.wantOutcome(s.set("host=db2"), false, "Applied by: n2, n3", "Not applied by n1: "+c.want)
+			edit(`port={{value "port"}}`)
+			s.wantOutcome(s.set("host=db3"), true, "Applied by: n2, n3")
+		})
+	}
+}
+
 func TestRenderThatWaitsForAnotherValueIsNamed(t *testing.T) {
 	for template, want := range map[string]string{
 		`{{value "new"}}{{value "host"}}`:               "host",
