@@ -214,6 +214,23 @@ func TestNameThatOnlyTheLoadedTemplateReadsIsNotApplied(t *testing.T) {
 	}
 }
 
+func TestMaintenanceDoesNotHideAHeldValue(t *testing.T) {
+	withValueSite(t, func(s *valueSite) {
+		for _, h := range s.hosts[2:] {
+			h.endRender()
+			h.stopAgent()
+		}
+		s.set("host=" + rejectedHost)
+		s.Pass(5 * time.Minute) // the retries become rare
+		s.set("maintenance=on")
+		// The end of the maintenance would bring the former primary back.
+		s.wantOutcome(s.run(onTerminal, ""), false, "Not applied by n1: host in FILE: the reload failed",
+			"Members that may still use previous values: n2 (failed), n3 (failed)")
+		s.wantOutcome(s.set("host=db2"), true, "Applied by: n1",
+			"Members that may still use previous values: n2 (failed), n3 (failed)")
+	})
+}
+
 func TestRenderThatWaitsForAnotherValueIsNamed(t *testing.T) {
 	for template, want := range map[string]string{
 		`{{value "new"}}{{value "host"}}`:               "host",

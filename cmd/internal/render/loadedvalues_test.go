@@ -44,7 +44,7 @@ func TestValueIsLoadedOnlyAfterItsOwnReload(t *testing.T) {
 			valueProgress{inFile: former, isExecuted: true, problems: problems{file: errors.New("full")}},
 		},
 	} {
-		c.p.latest = current
+		c.p.latest, c.p.offered = current, current
 		testutil.Want(t, name, valueReports{"x": c.earlier}.after(c.p)["x"], c.want)
 	}
 }
