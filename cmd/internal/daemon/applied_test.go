@@ -192,7 +192,10 @@ func TestNameThatOnlyTheLoadedTemplateReadsIsNotApplied(t *testing.T) {
 	}{
 		{rejected, false, "host in FILE: the reload failed"},
 		{rejected, true, "a value in FILE: the reload failed"},
-		{`host={{value "renamed"}}`, true, "a value in FILE: the template fails, or waits for a server or value"},
+		{
+			`host={{value "renamed"}}`, true,
+			"a value in FILE: the template fails, or waits for a server or value",
+		},
 	} {
 		withValueSite(t, func(s *valueSite) {
 			h := s.hosts[1]
