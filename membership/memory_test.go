@@ -426,6 +426,24 @@ func TestHostsThatArePrunedAndThenStoppedAreRemoved(t *testing.T) {
 	}
 }
 
+func TestHostThatIsPrunedAndThenLeavesIsRemoved(t *testing.T) {
+	for _, delay := range []time.Duration{0, 100 * time.Millisecond, time.Second, time.Minute} {
+		s := newSite(t, 4)
+		seed, going := s.hosts[0], s.hosts[3]
+		seed.do(func(c *Cluster, now time.Time) error { return c.ForceLeave(now, 3, going.name, true) })
+		seed.wait(3)
+		s.run(delay)
+		s.stop(going)
+		s.run(spreadTime)
+		s.wantDeparted(fmt.Sprint("stopped after ", delay), "", s.hosts[:3]...)
+		s.boot(going, seed)
+		s.run(spreadTime)
+		for _, h := range s.hosts {
+			testutil.Want(t, "after its return, on "+h.name, h.status(going), "alive")
+		}
+	}
+}
+
 func TestHostThatJoinsBetweenAPruneAndAStopKeepsNoMember(t *testing.T) {
 	s := newSite(t, 3)
 	seed, going := s.hosts[0], s.hosts[2]
