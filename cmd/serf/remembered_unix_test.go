@@ -21,5 +21,5 @@ func TestRollbackNamesMembersWithUnknownTags(t *testing.T) {
 	s.end(s.release("v1"), 0, "^warning: the tags of these failed members are unknown: web9$")
 	s.end(s.command("run", "-name=web.* deploy v1"), 0, "^Not selected because the agent has not reached them since it started: web9$")
 	s.end(s.command("run", "-node=web9 deploy v1"), 1, `^The agent has not reached member "web9" since it started\.$`,
-		"^hint: start the agent on that host; .* serf force-leave -prune$")
+		"^hint: start the agent on that host, or prune the member ")
 }
