@@ -356,6 +356,18 @@ var storiesOfHints = []story{
 	{advice.ListVersions, "ListVersions", func(s *stage) {
 		s.follow(s.cancelRelease(), `^Wanted: v1,`, `^web1 +v2 `)
 	}},
+	{advice.ReleaseLostVersion, "ReleaseLostVersion", func(s *stage) {
+		s.serve(1, "v1")
+		s.end(s.paste("web1", "serf leave"), 0)
+		s.servers = []string{"web2"}
+		s.addServer("web2")
+		s.awaitMembers("ci", "-status=alive -tag=down_http=.+", "web2")
+		s.awaitList("No server knows")
+		list := start(program{rpcTimeout: stageTimeout}, "release", "-rpc-addr="+s.agents["ci"].rpc, "-service=http", "-list")
+		command := s.printed(s.end(s.keep(list), 0))[0]
+		s.end(s.paste("ci", command+` -identity="`+s.path("ci's key")+`" -drain=1ms -healthy-for=0 v1`), 0)
+		s.wantServing("v1")
+	}},
 	{advice.DiagnoseServer, "DiagnoseServer", func(s *stage) {
 		s.serve(2)
 		addr, connect := s.blockTCP("web3")

@@ -59,12 +59,12 @@ func LostVersion(o releasecmd.Overview, service string) []Line {
 	if o.LastVersions != "" {
 		last = " (" + o.LastVersions + ")"
 	}
-	flags := Flag{"service", service}.String()
+	command := serf(ReleaseLostVersion, "release").flags(Flag{"service", service})
 	alive := slices.DeleteFunc(slices.Clone(o.Servers), func(s wire.ReleaseStatus) bool { return !HasReplied(s) })
 	if len(alive) == 1 && alive[0].State == stateDown {
-		flags += " -min-up=0" // the only server needs it, and serves nothing yet
+		command = command.option("-min-up=0") // the only server needs it, and serves nothing yet
 	}
-	return lines(linef("No server knows the wanted version of %s%s; release again with serf release %s VERSION", service, last, flags))
+	return lines(linef("No server knows the wanted version of %s%s; release again with %s VERSION", service, last, command))
 }
 
 // The marks of a version that a rollback has replaced. The second is for the older half of a full

@@ -27,6 +27,10 @@ const (
 	FinishEarlierRollback // of another command
 	RestartWanted         // when the outage is over in which an install has stopped servers
 
+	// This follows -list.
+
+	ReleaseLostVersion // that no server knows; the user adds the version
+
 	// These follow -stop.
 
 	ReturnAfterStop   // end a version that stays without a commit
