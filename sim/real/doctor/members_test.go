@@ -84,7 +84,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 				a.Kill()
 				w.awaitFailure(m[0], a)
 			}
-			remedy := w.diagnose(m[0], "^warn cluster: 3 members .*not removed", "^fail peer: ")
+			remedy := w.diagnose(m[0], "^warn cluster: 3 members .*not pruned", "^fail peer: ")
 			w.paste(m[0], w.part(remedy, "serf force-leave -prune n3 n4 n5"))
 			w.cured(m[0])
 		},
