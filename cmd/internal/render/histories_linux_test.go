@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -225,12 +226,12 @@ func (h *history) checkWithMistakes() {
 	}
 	for _, u := range h.units {
 		if u.hasTypo {
-			u.awaitStatus(isRestored)
+			u.awaitRejection()
 			continue
 		}
 		u.awaitServed(h.primary)
 		if h.hasBadValue {
-			u.awaitStatus(`option="typo`)
+			u.awaitHeldOption()
 		}
 	}
 	if !h.hasMistake() {
@@ -260,7 +261,7 @@ func (h *history) correctMistakes() {
 	}
 	h.values.set(h.t, "option=")
 	for _, u := range h.units {
-		testutil.Eventually(h.t, "no change is pending", func() bool { return len(u.storedValues().Pending) == 0 })
+		testutil.Eventually(h.t, "no change is pending", func() bool { return len(u.storedState().Pending) == 0 })
 		u.awaitLastList()
 		u.awaitServed(h.primary)
 		u.hasLostGoodText = false
@@ -269,10 +270,33 @@ func (h *history) correctMistakes() {
 	h.hasOtherFault = false
 }
 
-func (b *balancer) storedValues() (h valueHistory) {
+// awaitRejection waits until the present template is known to be at fault. The status may still be
+// about the one before it.
+func (b *balancer) awaitRejection() {
+	b.t.Helper()
+	source, err := os.ReadFile(b.options.Template)
+	testutil.Require(b.t, err)
+	testutil.Eventually(b.t, "the template of "+b.options.Out+" is rejected", func() bool {
+		rejected := b.storedState().Rejected
+		return rejected != nil && rejected.Template == digest(source)
+	})
+}
+
+// awaitHeldOption waits until each text that the value option has had is known to be bad. An
+// earlier one gets its first attempt only after the latest has failed.
+func (b *balancer) awaitHeldOption() {
+	b.t.Helper()
+	b.awaitStatus(`option="typo`)
+	isUntried := func(c *pendingChange) bool { return c.Texts["option"] != "" && !c.hasFailed() }
+	testutil.Eventually(b.t, "each bad value has failed", func() bool {
+		return !slices.ContainsFunc(b.storedState().Pending, isUntried)
+	})
+}
+
+func (b *balancer) storedState() (s state) {
 	content, _ := os.ReadFile(statePath(b.options.Out))
-	_ = json.Unmarshal(content, &h)
-	return h
+	_ = json.Unmarshal(content, &s)
+	return s
 }
 
 // primaryWatch fails the test if a new worker has a lower value of db than the command has seen the
@@ -318,7 +342,7 @@ func (w *primaryWatch) noteUnseenLoad(primary int) {
 func (w *primaryWatch) look() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if stored, _ := strconv.Atoi(w.b.storedValues().Worked["db"]); stored > w.seen {
+	if stored, _ := strconv.Atoi(w.b.storedState().Worked["db"]); stored > w.seen {
 		w.seen = stored
 		w.seenAt = currentTick(w.b.t)
 	}
