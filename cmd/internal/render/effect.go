@@ -76,6 +76,10 @@ func (r *reloader) visibleEffect(ctx context.Context, before processes) effect {
 	}
 	// HAProxy begins its load a moment after the signal. The reload has reported any error.
 	after, _ := r.awaitNew(ctx, before, r.timing.tick)
+	if len(after.newSince(before)) == 0 && !after.isLoading {
+		// A look lists the children first, so it lacks the child of a load that has ended during it.
+		after, _ = r.settle(ctx)
+	}
 	switch {
 	case after.isLoading:
 		return effectLate
