@@ -9,15 +9,16 @@ import (
 
 // Withdraw removes a local event from the history, and returns it for Send. It must never have left
 // this member, because its second copy cannot be recognised. recent are the latest events of the
-// cluster, the earliest first. ok is false if the event must keep its Lamport time.
-func (u *UserEvents) Withdraw(key EventKey, recent []UserMessage) (p PendingEvent, ok bool) {
+// cluster, the earliest first, and t is their transit. ok is false if the event must keep its
+// Lamport time.
+func (u *UserEvents) Withdraw(key EventKey, recent []UserMessage, t Transit) (p PendingEvent, ok bool) {
 	at, found := u.log.find(key)
 	if !found || len(u.log.between(key.LTime, key.LTime+1)) > 1 {
 		// An equal event could no longer be found without this one: see eventLog.locate.
 		return p, false
 	}
 	e := u.log.entries[at]
-	if e.coalesce && !u.isLatest(at, recent) {
+	if e.coalesce && !u.isLatest(at, recent, t) {
 		return p, false
 	}
 	u.log.remove(at, at+1)
@@ -34,13 +35,13 @@ func (e *entry) pending() PendingEvent {
 //
 // A new host sends "deploy v1", and joins five minutes later. Meanwhile the cluster has run "deploy
 // v2". The highest Lamport time would make v1 the last value.
-func (u *UserEvents) isLatest(at int, recent []UserMessage) bool {
+func (u *UserEvents) isLatest(at int, recent []UserMessage, t Transit) bool {
 	e := &u.log.entries[at]
 	for i := range recent {
 		// The first event must be older, too. Otherwise a later one with this name may precede it.
 		m := &recent[i]
 		matters := i == 0 || string(m.Name) == e.name()
-		if matters && !u.isOlder(origin{sent: u.sentAt(m, false), stamp: m.Stamp}, e.origin()) {
+		if matters && !u.isOlder(origin{sent: u.sentAt(m, false, t), stamp: m.Stamp}, e.origin()) {
 			return false
 		}
 	}

@@ -69,7 +69,7 @@ func FuzzFetchRequest(f *testing.F) {
 			return
 		}
 		u := storedEvents(t, 0)
-		if _, err := u.MergeFetched(reply); err != nil || u.Stats().Duplicate > 0 {
+		if _, err := u.MergeFetched(reply, Transit{}); err != nil || u.Stats().Duplicate > 0 {
 			t.Errorf("%x: got %d duplicates, %v", request, u.Stats().Duplicate, err)
 		}
 	})
@@ -81,7 +81,7 @@ func FuzzFetchReply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, reply []byte) {
 		u, delivered := storedEvents(t, 3), make(map[EventKey]bool)
 		for range 2 {
-			got, _ := u.MergeFetched(reply)
+			got, _ := u.MergeFetched(reply, Transit{})
 			for _, e := range got.Events {
 				if delivered[e.Key()] {
 					t.Errorf("%x: %+v is delivered again", reply, e)

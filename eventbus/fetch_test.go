@@ -39,23 +39,23 @@ func TestFetchTransfersOnlyTheRangesThatDiffer(t *testing.T) {
 	fetch := func() result {
 		reply, back, err := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{Node: "u"}))
 		m, _ := decodeFetch(reply)
-		f, _ := u.MergeFetched(reply)
+		f, _ := u.MergeFetched(reply, Transit{})
 		return result{len(m.events), len(f.Events), f.From, back, err}
 	}
 	testutil.Want(t, "missing event", fetch(), result{sent: 1, merged: 1, from: 3})
 	arrive(u, 7, "b")
 	testutil.Want(t, "additional event", fetch(), result{sent: 1, from: 3, fetchBack: "u"})
 
-	f, err := u.MergeFetched(appendFetch(nil, &fetchMessage{from: 99, events: [][]byte{{3}, AppendUser(nil, userAt(8, "c"))}}))
+	f, err := u.MergeFetched(appendFetch(nil, &fetchMessage{from: 99, events: [][]byte{{3}, AppendUser(nil, userAt(8, "c"))}}), Transit{})
 	testutil.Want(t, "reply with an invalid event: Events", len(f.Events), 1)
 	testutil.Want(t, "reply with an invalid event: From", f.From, 11)
 	testutil.Want(t, "reply with an invalid event", err != nil, true)
 	before := peer.Stats()
-	peer.MergeFetched(appendFetch(nil, &fetchMessage{events: [][]byte{AppendUser(nil, userAt(1, "c"))}}))
+	peer.MergeFetched(appendFetch(nil, &fetchMessage{events: [][]byte{AppendUser(nil, userAt(1, "c"))}}), Transit{})
 	testutil.Want(t, "counters for an event that has become old", grown(before, peer.Stats()), "")
 	for _, m := range []fetchMessage{{width: 1<<32 + 1}, {sums: make([]byte, 8*fetchRanges+1)}} {
 		_, _, err := peer.AppendFetchReply(nil, appendFetch(nil, &m))
-		_, replyErr := peer.MergeFetched(appendFetch(nil, &m))
+		_, replyErr := peer.MergeFetched(appendFetch(nil, &m), Transit{})
 		testutil.Want(t, "oversized message is rejected", err != nil && replyErr != nil, true)
 	}
 	m, _ := decodeFetch(u.AppendFetch(nil, FetchRequest{After: EventKey{LTime: 99}}))
@@ -84,7 +84,7 @@ func TestReplyToAFetchIsBoundedInEvents(t *testing.T) {
 	}
 	u.FollowClock(peer.Time())
 	reply, _, _ := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{}))
-	f, _ := u.MergeFetched(reply)
+	f, _ := u.MergeFetched(reply, Transit{})
 	testutil.Want(t, "events", len(f.Events), fetchEventsMax)
 }
 
@@ -99,7 +99,7 @@ func TestFetchInPartsBringsEachEventOnce(t *testing.T) {
 	for _, want := range []int{fetchEventsMax, 10} {
 		reply, _, err := peer.AppendFetchReply(nil, u.AppendFetch(nil, request))
 		testutil.Require(t, err)
-		got, err := u.MergeFetched(reply)
+		got, err := u.MergeFetched(reply, Transit{})
 		testutil.Require(t, err)
 		testutil.Want(t, "events", len(got.Events), want)
 		request.After = got.After
@@ -122,7 +122,7 @@ func TestFetchOrdersEqualTimesByHash(t *testing.T) {
 		u.FollowClock(peer.Time())
 		reply, _, err := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{After: key(last)}))
 		testutil.Require(t, err)
-		f, err := u.MergeFetched(reply)
+		f, err := u.MergeFetched(reply, Transit{})
 		testutil.Require(t, err)
 		testutil.WantList(t, "events after "+last, eventNames(f.Events), names[i+1:]...)
 	}

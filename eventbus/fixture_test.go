@@ -154,7 +154,7 @@ func userAt(ltime uint64, name string) *UserMessage {
 }
 
 func arrive(u *UserEvents, ltime uint64, name string) Arrival {
-	a, _ := u.Arrive(AppendUser(nil, userAt(ltime, name)))
+	a, _ := u.Arrive(AppendUser(nil, userAt(ltime, name)), Transit{})
 	return a
 }
 

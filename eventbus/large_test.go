@@ -45,7 +45,7 @@ func TestLargestEventIsFetchedWithItsPredecessor(t *testing.T) {
 		u := newUser(t, func(c *UserConfig) { c.GossipBytesMax = gossipBytesMax })
 		reply, _, err := from.AppendFetchReply(nil, requestFor([]EventKey{second.Key(), {LTime: 1}, second.Key()}))
 		testutil.Require(t, err)
-		got, err := u.MergeFetched(reply)
+		got, err := u.MergeFetched(reply, Transit{})
 		testutil.Require(t, err)
 		if len(got.Events) != 1 || u.Stats().Duplicate > 0 {
 			t.Fatalf("got %d events and %d duplicates, want one event", len(got.Events), u.Stats().Duplicate)

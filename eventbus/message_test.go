@@ -255,7 +255,7 @@ func TestTruncatedMessagesAreErrors(t *testing.T) {
 	testutil.Want(t, "direct message", errors.As(err, new(*DecodeError)), true)
 	u := newUser(t)
 	reply := appendFetch(nil, &fetchMessage{events: [][]byte{AppendUser(nil, userAt(1, "a"))}})
-	f, err := u.MergeFetched(reply[:len(reply)-1])
+	f, err := u.MergeFetched(reply[:len(reply)-1], Transit{})
 	testutil.Want(t, "fetched events: Events", len(f.Events), 0)
 	testutil.Want(t, "fetched events: is a DecodeError", errors.As(err, new(*DecodeError)), true)
 }

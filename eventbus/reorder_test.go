@@ -155,13 +155,13 @@ func TestPredecessorIsNamedOnlyIfItFits(t *testing.T) {
 		b, _, _ := sender.SendAfter(PendingEvent{Name: "b", Payload: make([]byte, tt.payload)}, tt.follows)
 		m, _ = DecodeUser(b)
 		testutil.Want(t, tt.what+": named", m.After != 0, tt.waits || tt.jump == 20000)
-		a, _ := receiver.Arrive(b)
+		a, _ := receiver.Arrive(b, Transit{})
 		testutil.Want(t, tt.what+": fits", len(b) <= 100, true)
 		testutil.Want(t, tt.what+": waits", a.After != Predecessor{}, tt.waits)
-		a, _ = receiver.Arrive(b)
+		a, _ = receiver.Arrive(b, Transit{})
 		testutil.Want(t, tt.what+": duplicate waits", a.After, Predecessor{})
 	}
-	a, _ := newUser(t).Arrive(AppendUser(nil, &UserMessage{LTime: 2, After: 3 << 16}))
+	a, _ := newUser(t).Arrive(AppendUser(nil, &UserMessage{LTime: 2, After: 3 << 16}), Transit{})
 	testutil.Want(t, "predecessor before the first time", a.After, Predecessor{})
 }
 
@@ -201,7 +201,7 @@ func TestEventWaitsForItsPredecessorAlthoughItsTimeHasArrived(t *testing.T) {
 
 	u := newUser(t)
 	arrive(u, 1, "first")
-	a, _ := u.Arrive(AppendUser(nil, &UserMessage{LTime: 2, After: first.Key().reference(2)}))
+	a, _ := u.Arrive(AppendUser(nil, &UserMessage{LTime: 2, After: first.Key().reference(2)}), Transit{})
 	testutil.Want(t, "predecessor that has arrived", a.After, Predecessor{})
 }
 
@@ -219,7 +219,7 @@ func TestOnlyItsPredecessorOrADeadlineReleasesAnEvent(t *testing.T) {
 func TestEventDoesNotWaitForAnIgnoredPredecessor(t *testing.T) {
 	u := newUser(t)
 	u.IgnoreBefore(5)
-	a, _ := u.Arrive(AppendUser(nil, &UserMessage{LTime: 5, After: 1 << 16}))
+	a, _ := u.Arrive(AppendUser(nil, &UserMessage{LTime: 5, After: 1 << 16}), Transit{})
 	testutil.Want(t, "predecessor", a.After, Predecessor{})
 }
 

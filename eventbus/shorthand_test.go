@@ -19,7 +19,7 @@ func (u *UserEvents) Send(p PendingEvent) (message []byte, e Event, err error) {
 
 // Receive is like Arrive, but returns only the event and whether it is new.
 func (u *UserEvents) Receive(message []byte) (e Event, isNew bool, err error) {
-	a, err := u.Arrive(message)
+	a, err := u.Arrive(message, Transit{})
 	return a.Event, a.Deliver, err
 }
 
@@ -47,6 +47,6 @@ func (q *Queries) Outstanding(id QueryID) []*Member {
 
 // MergeMessage is ArriveInState with the results that most tests compare.
 func (u *UserEvents) MergeMessage(m *UserMessage) (e Event, isNew bool, err error) {
-	a, err := u.ArriveInState(m)
+	a, err := u.ArriveInState(m, Transit{})
 	return a.Event, a.Deliver, err
 }

@@ -20,7 +20,7 @@ func TestStampTellsEqualEventsApart(t *testing.T) {
 	} {
 		u, delivered := newUser(t), 0
 		for _, stamp := range tt.stamps {
-			a, err := u.Arrive(AppendUser(nil, &UserMessage{LTime: 1, Name: []byte("e"), Stamp: stamp}))
+			a, err := u.Arrive(AppendUser(nil, &UserMessage{LTime: 1, Name: []byte("e"), Stamp: stamp}), Transit{})
 			testutil.Require(t, err)
 			if a.Deliver {
 				delivered++
@@ -35,7 +35,7 @@ func TestOnlyTheSumOfStampsCoversEqualEvents(t *testing.T) {
 	one, two := newUser(t), newUser(t)
 	for u, stamps := range map[*UserEvents][]uint64{one: {7}, two: {8, 7}} {
 		for _, stamp := range stamps {
-			_, err := u.ArriveInState(&UserMessage{LTime: 1, Name: []byte("e"), Stamp: stamp})
+			_, err := u.ArriveInState(&UserMessage{LTime: 1, Name: []byte("e"), Stamp: stamp}, Transit{})
 			testutil.Require(t, err)
 		}
 	}

@@ -40,6 +40,20 @@ func TestAgeOfAnEventIncludesItsTimeInTransit(t *testing.T) {
 	}
 }
 
+// The local event gets a new Lamport time during the same merge.
+func TestAgeIncludesTheTransitOfAPushPullThatSettlesEarlyEvents(t *testing.T) {
+	p := parttest.New(1)
+	testutil.Require(t, p.Events.Accept(p.Now, eventbus.PendingEvent{Name: "early"}))
+	p.Events.SendPending(p.Now)
+	p.Join(1, 1)
+	const clock = 2 * eventbus.ReplaySlots
+	slots := []*wire.EventSlot{{LTime: clock - 1, Events: []wire.SlotEvent{{Name: "a", Age: 1}}}}
+	p.Events.FollowClock(clock)
+	p.Events.Merge(p.Now, slots, clock, delivery.MergeOptions{Transit: 4 * time.Second})
+	_, most := p.Events.Age(p.Now, &eventbus.Event{LTime: clock - 1, Name: "a"})
+	testutil.Want(t, "the highest age", most, 4*time.Second)
+}
+
 func TestStepOfTheWallClockWidensOnlyEarlierAges(t *testing.T) {
 	p := parttest.New(2)
 	p.Events.OnMessage(p.Now, message(1, "a", false), 0)
