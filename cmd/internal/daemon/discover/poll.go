@@ -7,13 +7,13 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"serf/agent"
 	"serf/agent/journal"
 	"serf/eventbus"
 )
@@ -377,13 +377,14 @@ func (r *pollState) join() {
 // line returns err in one line. Of a join's error, it returns only the first failuresShown
 // failures, without the words that the log line already has.
 func line(err error) string {
-	// The error of a join has a heading, and then a bullet for each address.
-	failures := strings.Split(strings.TrimSpace(err.Error()), "\n\t* ")
-	if len(failures) > 1 {
-		failures = slices.Delete(failures, 0, 1)
+	causes := []error{err}
+	if joinErr, isJoin := errors.AsType[*agent.JoinError](err); isJoin {
+		causes = joinErr.Failures
 	}
-	for i, failure := range failures {
-		failures[i] = strings.Join(strings.Fields(strings.TrimPrefix(failure, "failed to join ")), " ")
+	var failures []string
+	for _, cause := range causes {
+		words := strings.Fields(strings.TrimPrefix(cause.Error(), "failed to join "))
+		failures = append(failures, strings.Join(words, " "))
 	}
 	if more := len(failures) - failuresShown; more > 0 {
 		failures = append(failures[:failuresShown], fmt.Sprintf("and %d more", more))

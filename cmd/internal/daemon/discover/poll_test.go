@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/nettest"
 
+	"serf/agent"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -186,15 +187,22 @@ func TestAddressesOfOneSourceAreBounded(t *testing.T) {
 }
 
 func TestLongErrorsAreTruncated(t *testing.T) {
-	for _, tt := range []struct{ err, want string }{
-		{"no route", "no route"},
-		{"1 error occurred:\n\t* failed to join a: refused\n\n", "a: refused"},
-		{"3 errors occurred:\n\t* a\n\t* b\n\t* c\n\n", "a; b; c"},
-		{"9 errors occurred:" + strings.Repeat("\n\t* a", 9) + "\n\n", "a; a; a; and 6 more"},
-	} {
-		if got := line(errors.New(tt.err)); got != tt.want {
-			t.Errorf("got %q, want %q", got, tt.want)
+	joinError := func(texts ...string) error {
+		e := new(agent.JoinError)
+		for _, text := range texts {
+			e.Failures = append(e.Failures, errors.New(text))
 		}
+		return e
+	}
+	for want, err := range map[string]error{
+		"no route":            errors.New("no route"),
+		"a: refused":          joinError("failed to join a: refused"),
+		"a; b; c":             joinError("a", "b", "c"),
+		"a; a; a; and 6 more": joinError(slices.Repeat([]string{"a"}, 9)...),
+		"a: it said * b":      joinError("a: it said
+	* b"),
+	} {
+		testutil.Want(t, "the line", line(err), want)
 	}
 }
 
