@@ -28,6 +28,7 @@ func TestAbsenceIsAPruneOnlyIfTheClusterHasWatched(t *testing.T) {
 	}{
 		"one was pruned":         {watched("restarted b c", -time.Hour), time.Minute, "b c"},
 		"most were locked out":   {watched("restarted c", -time.Hour), time.Minute, "c"},
+		"the agent saw a prune":  {watched("restarted c -a -b", -time.Hour), time.Minute, "c"},
 		"one has failed":         {watched("restarted a,failed b c", -time.Hour), time.Minute, "a b c"},
 		"all agents restarted":   {watched("restarted c", time.Second), time.Minute, "a b c"},
 		"the agent has no watch": {parseView("restarted c"), time.Minute, "a b c"},
