@@ -149,7 +149,7 @@ func (o *lockOut) check(ctx context.Context, force bool) (objections map[string]
 	case force:
 		return nil, nil
 	}
-	// The first case below that applies gives the error, but the result has all objections.
+	// The error names one cause, but the result has all objections.
 	known := o.known()
 	objections = o.omitted(known, rings)
 	hasUnknownName := false
@@ -303,8 +303,7 @@ func (o *lockOut) finish(known map[string]eventbus.Status) (*KeyResult, error) {
 		return nil, err
 	}
 	slices.Sort(excluded)
-	// Each excluded member appears in at most one of Messages, Left and Failed, so the first case
-	// that applies wins.
+	// Each excluded member appears in at most one of Messages, Left and Failed.
 	for _, name := range excluded {
 		switch status, isKnown := known[name]; {
 		case !isKnown:

@@ -171,8 +171,8 @@ func (z *zone) group(q dnsmessage.Question, members set) answer {
 // isDoubtful reports whether the answer a may be wrong because members are missing from the view.
 // Resolvers keep their data or ask another agent after an error, but not after an empty answer.
 //
-// The first case that applies wins. A nonempty answer is doubtful only if a missing member would
-// have added a record, and this agent is not in the group.
+// A nonempty answer is doubtful only if a missing member would have added a record, and this agent
+// is not in the group.
 func (z *zone) isDoubtful(q dnsmessage.Question, rest string, a answer) bool {
 	switch {
 	case z.missing == nil:

@@ -11,9 +11,8 @@ import (
 )
 
 // This file explains why a peer responds to nothing. obstacleTo classifies what happened to this
-// agent's own traffic, and absenceKindOf what else is known about a member. In both, the first case
-// that applies wins. unreachable and absence word the results, so the order of their cases does not
-// matter.
+// agent's own traffic, and absenceKindOf what else is known about a member. unreachable and absence
+// only word the results.
 
 // absenceKind is the best explanation for a member that responds to nothing.
 type absenceKind int

@@ -117,9 +117,9 @@ func (s seed) responds() bool {
 
 // seedProblem returns the finding about a join address, or the zero value.
 //
-// needed reports that it is a fault if the address leads only to this agent. The first case that
-// applies wins: a skipped or slow lookup also has no addresses, and all that follows the case
-// without addresses needs one.
+// needed reports that it is a fault if the address leads only to this agent. The order matters: a
+// skipped or slow lookup also has no addresses, and all that follows the case without addresses
+// needs one.
 func (c *conclusion) seedProblem(s seed, needed bool) seedFinding {
 	switch {
 	case s.skipped:

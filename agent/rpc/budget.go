@@ -130,8 +130,8 @@ func (c *conn) reserve(bytes, values uint64) error {
 	b, cfg, cost := c.server.budget, &c.server.cfg, bytes+values*valueCostBytes
 	want, wait := b.large, 2*cfg.RequestTimeout
 	switch {
-	// The first case that applies wins. A client that has not logged in never gets a medium or
-	// large place, so it cannot keep the others waiting.
+	// A client that has not logged in never gets a medium or large place, so it cannot keep the
+	// others waiting.
 	case values > requestValuesMax:
 		return fmt.Errorf("request with more than %d values is %w", requestValuesMax, ErrTooLarge)
 	case cost <= smallCostMax:

@@ -130,8 +130,7 @@ func (c *conn) serveOne() error {
 	c.server.commands.Add(1)
 	cmd, known := commands[h.Command]
 	switch {
-	// The first case that applies wins, so a client that must authenticate is asked for that even
-	// if its command is unknown.
+	// A client that must authenticate is asked for that even if its command is unknown.
 	case !c.handshakeDone && h.Command != "handshake":
 		return c.refuse(h.Seq, textHandshakeRequired)
 	case c.needsAuth() && !cmd.beforeAuth:

@@ -68,9 +68,8 @@ func (p *program) isWatched() bool { return p.interactive() && !isNull(p.stderr)
 func remedy(err error, addr string) string {
 	rejection, isRejection := errors.AsType[*rpc.RemoteError](err)
 	_, connecting := errors.AsType[connectError](err)
-	// The first case that applies wins, so a special case must precede its general one. The three
-	// cases for rpc.ErrClosed begin with closedBySocket and get wider, and errQueryOverdue wraps
-	// context.DeadlineExceeded.
+	// A special case must precede its general one. The three cases for rpc.ErrClosed begin with
+	// closedBySocket and get wider, and errQueryOverdue wraps context.DeadlineExceeded.
 	switch {
 	case errors.Is(err, fs.ErrPermission) && connecting:
 		return "run the command as the agent's user or root, or change rpc_socket_mode"

@@ -80,8 +80,7 @@ func syntaxCause(before, rest []byte) string {
 	}
 	inString, afterValue := allows("?"), allows(",")
 	switch {
-	// The first case that applies wins. Inside a string no other cause applies, so these two come
-	// first.
+	// Inside a string no other cause applies, so these two cases come first.
 	case inString && r == '\\':
 		return `write \\ for a backslash`
 	case inString:

@@ -76,8 +76,8 @@ func (v *verdicts) report(log *reporter, s *state, file, next *page, isStuck boo
 		isOmittedByNext := next != nil && !isInNext
 		isRemoved := file != nil && !d.Listed && !isInFile
 		isAdded := d.Listed && isInFile && addr == d.Addr
-		// The first case that applies decides. A reason that would hold even after an update of
-		// the file comes before isStuck. Without a case, the write is still due, and the log waits.
+		// A reason that would hold even after an update of the file comes before isStuck. Without a
+		// case, the write is still due, and the log waits.
 		switch {
 		case isRemoved, isAdded:
 			phrase = phraseOfRule(d.Listed)

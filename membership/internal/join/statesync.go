@@ -114,8 +114,7 @@ func (js *Joiner) onStateReceived(now time.Time, x swim.Exchange, state *effect.
 	if _, known := js.node.Lookup(state.From); known { // the peer may have sent any text
 		s.addSource(state.From)
 	}
-	// The first case that applies decides: the last one sees only empty states without a sum or an
-	// error.
+	// The last case sees only empty states without a sum or an error.
 	switch {
 	case len(state.State) > 0, state.Sum != 0 && !x.IsAccepted():
 		// A reply has only the sum if the local member already has that state.

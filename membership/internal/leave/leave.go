@@ -214,8 +214,8 @@ func (l *Leaver) Fire(now time.Time) {
 // awaitsEventsUntil returns until when local user events delay the departure, or 0 if none needs
 // this member to reach a peer. endBy limits the steps after such a delay.
 //
-// The first case that applies decides. The handover case, and events that are left while no other
-// member is present, reach the last line, which applies the deadline of the driver.
+// The handover case, and events that are left while no other member is present, reach the last
+// line, which applies the deadline of the driver.
 func (l *Leaver) awaitsEventsUntil() (until, endBy int64) {
 	until = l.startedAt + int64(l.cfg.BroadcastTimeout)
 	switch {

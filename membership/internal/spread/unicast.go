@@ -100,7 +100,7 @@ func (g *Sender) flush(now time.Time) (held []byte) {
 		u := g.unicasts[g.flushed]
 		g.flushed++
 		var err error
-		// The first case that applies decides. A copy is also a stream, so its limit comes first.
+		// A copy is also a stream, so its limit comes first.
 		switch {
 		case u.at > g.env.At(now):
 			g.unicasts[g.waiting], g.wakeAt = u, min(g.wakeAt, u.at)

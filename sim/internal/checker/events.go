@@ -280,9 +280,9 @@ func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool
 	from, up := c.since[host]
 	first, known := c.first[host]
 	behindSnapshot := len(c.versions[sent.name]) > 1 && from.ltime > sent.ltime
-	// The first case that applies decides, and each case relies on the earlier ones not applying. A
-	// case either excuses the host, or sets first to the earliest run whose delivery counts. If none
-	// applies, the event is from before the present run, and any run since first may have had it.
+	// Each case relies on the earlier ones not applying. A case either excuses the host, or sets
+	// first to the earliest run whose delivery counts. If none applies, the event is from before
+	// the present run, and any run since first may have had it.
 	switch {
 	case !up:
 		return false

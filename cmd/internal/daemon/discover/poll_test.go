@@ -199,8 +199,7 @@ func TestLongErrorsAreTruncated(t *testing.T) {
 		"a: refused":          joinError("failed to join a: refused"),
 		"a; b; c":             joinError("a", "b", "c"),
 		"a; a; a; and 6 more": joinError(slices.Repeat([]string{"a"}, 9)...),
-		"a: it said * b":      joinError("a: it said
-	* b"),
+		"a: it said * b":      joinError("a: it said\n\t* b"),
 	} {
 		testutil.Want(t, "the line", line(err), want)
 	}

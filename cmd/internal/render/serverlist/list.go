@@ -185,9 +185,9 @@ func (l *List) reservesOutnumber(now time.Time) bool {
 	return reserves > others
 }
 
-// judge reports whether e belongs in the list, and why. The first case that applies decides. A busy
-// server comes first, because its claim or its check would take it out. The rule for reserves comes
-// last, and applies only to one that passes its check.
+// judge reports whether e belongs in the list, and why. A busy server comes first, because its
+// claim or its check would take it out. The rule for reserves comes last, and applies only to one
+// that passes its check.
 //
 // The reason must stay the same while nothing changes, because each new text is a Change.
 func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, reason string) {

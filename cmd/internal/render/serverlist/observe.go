@@ -104,8 +104,8 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 	server := Server{m.Name, addr, m.Tags}
 	isCurrent := m.isAlive() && v.Trusted
 	hasService := c == up || addr.Port() != 0
-	// The first case that applies decides. A lock-out precedes the other reasons, because only it
-	// takes the server out of l.Last. In the case !hasService, and in the last one, e is not nil.
+	// A lock-out precedes the other reasons, because only it takes the server out of l.Last. In the
+	// case !hasService, and in the last one, e is not nil.
 	switch {
 	case e == nil && !hasService:
 		// Most members do not offer the service, and the log must not name each of them.

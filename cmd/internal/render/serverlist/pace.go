@@ -208,8 +208,8 @@ func (l *List) chooseTimed(now time.Time) (hasNewcomer bool) {
 	var late, witnesses []*entry
 	hasSpare := false
 	for _, e := range l.inUse(now) {
-		// The first case that applies decides. The case for a witness comes last, because a server
-		// that is quick only for lack of requests must not become one.
+		// The case for a witness comes last, because a server that is quick only for lack of
+		// requests must not become one.
 		switch {
 		case e.seemsDown():
 			late = append(late, e)

@@ -80,9 +80,9 @@ func describeServing(servers []wire.ReleaseStatus) Line {
 	return linef("Serving now: %s", strings.Join(parts, "; "))
 }
 
-// fate says what the servers will do by themselves after a release that has not finished. The first
-// case that applies decides. A version that is already wanted precedes the other cases, because
-// their texts assume that it is not committed.
+// fate says what the servers will do by themselves after a release that has not finished. A version
+// that is already wanted precedes the other cases, because their texts assume that it is not
+// committed.
 func (r Release) fate() []Line {
 	s := r.Summary
 	switch {
@@ -220,8 +220,8 @@ func (r Release) obstacle() string {
 // wayBack names the command that goes back. The version comes from replies that are not signed, so
 // the operator has to run it.
 //
-// The first case that applies decides. An unfinished rollback precedes each other offer, because
-// the operator has already chosen that version. A wanted version that has died is never offered.
+// An unfinished rollback precedes each other offer, because the operator has already chosen that
+// version. A wanted version that has died is never offered.
 func (r Release) wayBack() Line {
 	s, wanted, fallback := r.Summary, r.wanted(), r.fallback()
 	isCommitted := s.Committed || (s.IsRollback && r.isWanted())

@@ -18,10 +18,9 @@ func (c *Command) install(now time.Time) {
 			return
 		}
 	}
-	// The first case that applies decides. The undo and the last commit wait until no start is in
-	// progress. The cases for a halted command precede those that lead to the commit, and the
-	// reasons against an undo precede the undo. After a halt here, the next step takes one of those
-	// cases.
+	// The undo and the last commit wait until no start is in progress. The cases for a halted
+	// command precede those that lead to the commit, and the reasons against an undo precede the
+	// undo. After a halt here, the next step takes one of those cases.
 	switch {
 	case !c.rollout.isDone():
 		for _, start := range c.rollout.next(now, c.targets) {
@@ -126,8 +125,8 @@ func (c *Command) noteInstall(server string, r Result) {
 	replacedWorkingVersion, mayHaveInstalled := r.Outcome == OK && !r.WasDown, r.Outcome == Unknown && t.mayHave
 	t.needsUndo = replacedWorkingVersion || mayHaveInstalled
 	c.report(server, r)
-	// The first case that applies decides. mayPassOver precedes all that end the command. A failed
-	// revert precedes the other failures, because only it forbids the undo.
+	// mayPassOver precedes all that end the command. A failed revert precedes the other failures,
+	// because only it forbids the undo.
 	switch {
 	case r.Outcome == OK:
 		c.watch.changed = append(c.watch.changed, server)

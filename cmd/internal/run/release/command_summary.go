@@ -212,8 +212,8 @@ func (c *Command) concludeCommit() {
 // judgeCommit returns the state of m after the commit. lacks reports that it could get requests
 // with another version, now or after a restart.
 //
-// The first case that applies decides. The cases about the record precede the one for the installed
-// version: a server that has the version, but has not stored this record, still lacks the release.
+// The cases about the record precede the one for the installed version: a server that has the
+// version, but has not stored this record, still lacks the release.
 func (c *Command) judgeCommit(m Member, reservesCount bool) (verdict Result, lacks bool) {
 	reply, wasAsked := c.round.replies[m.Name]
 	t, status := c.target(m.Name), reply.Status

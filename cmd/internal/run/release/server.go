@@ -375,9 +375,9 @@ func (s *Server) highest(now time.Time) Stamp {
 	return highest(now, s.state.Record.stamp(), s.state.Installed, s.highestStart)
 }
 
-// health judges the service by the results of its check since the given time. The first case that
-// applies decides. The reasons for a drain precede the check, because a drained server gets no
-// requests even if its check passes, and must not count as serving in the turn of another.
+// health judges the service by the results of its check since the given time. The reasons for a
+// drain precede the check, because a drained server gets no requests even if its check passes, and
+// must not count as serving in the turn of another.
 func (s *Server) health(since time.Time) Health {
 	switch {
 	case s.host.Maintenance:

@@ -316,9 +316,9 @@ func (s *Server) writeResult(now time.Time) (hasEnded bool, failure string) {
 // reconsider returns why the next script of the job must not start, or nil. It is called until the
 // last moment, because a maintenance or a later release can begin during the turn or the drain.
 //
-// The first case that applies decides, and its outcome tells the command what to do. Maintenance
-// therefore precedes the cases with Busy: the command passes over a server in maintenance, but
-// keeps asking a busy one. The last two cases must stay after the one for !j.installsRecord().
+// The outcome tells the command what to do. Maintenance therefore precedes the cases with Busy: the
+// command passes over a server in maintenance, but keeps asking a busy one. The last two cases must
+// stay after the one for !j.installsRecord().
 func (s *Server) reconsider(now time.Time) *Result {
 	j := s.job
 	switch {

@@ -148,10 +148,9 @@ func (s *Server) awaitTurn(now time.Time) {
 	}
 	hasTurn := j.isMarked && others.serving >= plan.MinUp
 	needsNoServer := (!j.isMarked || j.mayBeBusy) && isOut
-	// The first case that applies decides. One reply is enough for the first two, so they need not
-	// wait. All others must stay after hasAskedAll, and each reason against an install must stay
-	// before the case that enters draining. The cases after that one decide whether a job without a
-	// turn waits or gives up.
+	// One reply is enough for the first two cases, so they need not wait. All others must stay
+	// after hasAskedAll, and each reason against an install must stay before the case that enters
+	// draining. The cases after that one decide whether a job without a turn waits or gives up.
 	switch {
 	case j.kind != catchingUp && others.highest.After(j.release.Stamp):
 		// A rollback has begun on another server, and must not wait for this release.

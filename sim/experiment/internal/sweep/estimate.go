@@ -51,7 +51,7 @@ func (s *summary) estimate(f report.Figure) (all report.Figure, seedsMin int) {
 	seedsMin = s.scenario.SeedsForInterval(s.point, f.Key, s.samplesPerSeed())
 	seeds, how := s.figures[f.Name], s.pooled[f.Key]
 	samples := s.samples(how.Of)
-	// The default is the mean of the seeds. The first case that applies changes it.
+	// The default is the mean of the seeds.
 	all = seeds.Figure(f.Name, f.Unit)
 	switch n := float64(len(seeds.Values)); {
 	case how.As == NineInTen && samples != nil && s.seeds > 1:
