@@ -65,7 +65,7 @@ func (q Question) Ask(ctx context.Context, agent Agent) (Outcome, error) {
 // AfterWrite is Ask for a write of q.Texts, whose result has the first replies.
 func (q Question) AfterWrite(ctx context.Context, agent Agent, r rpc.ValueResult) Outcome {
 	o := Outcome{Uses: maps.Clone(r.Uses), IsReplaced: r.Replaced, question: q}
-	if len(r.Uses) == 0 { // only an agent of the last release has unreached members then
+	if len(r.Uses) == 0 { // only an agent of de4735e3 has unreached members then
 		o.unreached = r.Unreached
 	}
 	if r.Unasked > 0 && q.IsStrict {

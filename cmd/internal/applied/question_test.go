@@ -132,3 +132,15 @@ func TestInterruptedWaitKeepsItsOutcome(t *testing.T) {
 		testutil.WantEqual(t, "the uses", o.Uses, rpc.ValueUses{"a": done, "b": applying})
 	})
 }
+
+func TestMemberThatRepliesLateCountsAsHavingTheChange(t *testing.T) {
+	for later, want := range map[*valuetable.Use][]string{&done: {"c"}, &absent: {"b", "c"}} {
+		synctest.Test(t, func(t *testing.T) {
+			r := rpc.ValueResult{Members: 1, Unreached: []string{"b", "c"}, Uses: rpc.ValueUses{"b": silent, "c": absent}}
+			agent := &fakeAgent{later: *later, asked: map[string]bool{}}
+			r = strict.AfterWrite(t.Context(), agent, r).Update(r)
+			testutil.WantList(t, "the unreached members", r.Unreached, want...)
+			testutil.Want(t, "members that have the change", r.Members, 3-len(want))
+		})
+	}
+}
