@@ -191,10 +191,12 @@ func TestNameThatOnlyTheLoadedTemplateReadsIsNotApplied(t *testing.T) {
 		want      string
 	}{
 		{rejected, false, "host in FILE: the reload failed"},
-		{rejected, true, "a value in FILE: the reload failed"},
+		{rejected, true, "host in FILE: the reload failed"},
+		{"host=" + rejectedHost, false, "host in FILE: the reload failed"},
+		{"host=" + rejectedHost, true, "host in FILE: the reload failed"},
 		{
 			`host={{value "renamed"}}`, true,
-			"a value in FILE: the template fails, or waits for a server or value",
+			"host in FILE: the template fails, or waits for a server or value",
 		},
 	} {
 		withValueSite(t, func(s *valueSite) {

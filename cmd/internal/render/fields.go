@@ -36,8 +36,8 @@ type host struct {
 	isLocal, knowsLocal bool
 }
 
-// Local reports whether h is the member of the local agent. A state that an earlier version has
-// stored does not say which one that is, so the template must then wait for the agent.
+// Local reports whether h is the member of the local agent. A stored state without Hosts.Self does
+// not say which one that is, so the template must then wait for the agent.
 func (h host) Local() (bool, error) {
 	if !h.knowsLocal {
 		return false, unknownList("the agent has not reported its name yet")

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	// stateVersion changes when an older program would misread the file.
+	// stateVersion changes when a program that knows only the former one would misread the file.
 	stateVersion = 1
 	// stateBytesMax is enough for ten services on 5,000 members with the largest tags.
 	stateBytesMax = 128 << 20
@@ -33,22 +34,37 @@ type state struct {
 	// Rights are those of the file, unless all users can read it. An operator may delete the file
 	// and restart the command, and expects the file to be private again.
 	Rights *file.Rights `json:",omitempty"`
-	// Values are the agent's values, or nil unless a template uses them. Only the last release,
-	// which stores no valueHistory, depends on them.
-	Values map[string]string `json:",omitzero"`
 	valueHistory
 	// Rejected is set while the program rejects the text of the template.
 	Rejected *rejection `json:",omitempty"`
 	// Loaded is the digest of the last template whose text the program has loaded.
 	Loaded string `json:",omitempty"`
+	// LoadedValues has layout.valueNames of that template. It is nil if they are not known.
+	LoadedValues []string `json:",omitzero"`
+
+	checks checks // those of the flags; Services has a list for each
 }
 
 func newState(c checks, tags map[string]string) *state {
-	s := &state{Version: stateVersion, Tags: tags, Services: map[string]*serverlist.List{}}
-	for name, check := range c {
-		s.Services[name] = &serverlist.List{Service: name, Unchecked: check == nil, IsTimed: check != nil && !c.isTCP(name)}
-	}
+	s := new(state)
+	s.applyFlags(c, tags)
 	return s
+}
+
+// applyFlags sets all that comes from the command line, and drops the lists that have no check.
+func (s *state) applyFlags(c checks, tags map[string]string) {
+	s.Version = stateVersion
+	s.Tags = tags
+	s.checks = c
+	lists := map[string]*serverlist.List{}
+	for name, check := range c {
+		l := cmp.Or(s.Services[name], new(serverlist.List))
+		l.Service = name
+		l.Unchecked = check == nil
+		l.IsTimed = check != nil && !c.isTCP(name)
+		lists[name] = l
+	}
+	s.Services = lists
 }
 
 // load takes the servers from the file, if that exists. After an error, s has no servers
@@ -64,53 +80,53 @@ func (s *state) load(path string) error {
 	return s.decode(content)
 }
 
-// decode copies the stored fields one by one, so a new field of state, or a new stored field of
-// serverlist.List, is lost at each restart unless it is added here. s keeps its own Tags and its
-// own set of Services, which come from the flags.
+// decode replaces s by the stored state, apart from the flags. What does not depend on the servers
+// is kept even if those are rejected.
 func (s *state) decode(content []byte) error {
-	var stored state
+	var stored struct {
+		state
+		Values map[string]string // only a file without Worked needs them
+	}
 	if err := json.Unmarshal(content, &stored); err != nil {
 		return err
 	}
-	// These do not depend on the servers, so they are kept even if the servers are rejected below.
-	s.Rights = stored.Rights
-	s.Rejected = stored.Rejected
-	s.Loaded = stored.Loaded
-	s.valueHistory = stored.valueHistory
-	s.Pending = slices.DeleteFunc(s.Pending, func(c *pendingChange) bool { return c == nil })
+	stored.Pending = slices.DeleteFunc(stored.Pending, func(c *pendingChange) bool { return c == nil })
 	if stored.Worked == nil {
-		s.valueHistory = historyOfLastRelease(stored.Values)
+		stored.valueHistory = historyOfValues(stored.Values)
 	}
-	isValid := stored.Hosts.Valid()
-	for _, l := range stored.Services {
+	err := stored.checkServers(s.Tags)
+	if err != nil {
+		stored.Services = nil
+		stored.Hosts = serverlist.Hosts{}
+		stored.InFile = nil
+	} else if stored.InFile == nil {
+		stored.InFile = stored.inferInFile()
+	}
+	stored.applyFlags(s.checks, s.Tags)
+	*s = stored.state
+	return err
+}
+
+// checkServers returns why the servers of a stored state cannot be used with these filters, or nil.
+func (s *state) checkServers(tags map[string]string) error {
+	isValid := s.Hosts.Valid()
+	for _, l := range s.Services {
 		isValid = isValid && l != nil && l.Valid()
 	}
 	switch {
-	case stored.Version != stateVersion:
-		return fmt.Errorf("unknown version %d", stored.Version)
+	case s.Version != stateVersion:
+		return fmt.Errorf("unknown version %d", s.Version)
 	case !isValid:
 		return errors.New("a server is invalid")
-	case !maps.Equal(stored.Tags, s.Tags):
+	case !maps.Equal(s.Tags, tags):
 		return errors.New("they were selected with a different -tag")
-	}
-	s.Hosts, s.InFile = stored.Hosts, stored.InFile
-	if s.InFile == nil {
-		s.InFile = stored.inferInFile()
-	}
-	for name, l := range s.Services {
-		if old := stored.Services[name]; old != nil {
-			l.Ready = old.Ready
-			l.Last = old.Last
-			l.Known = old.Known
-			l.WasEmptied = old.WasEmptied
-		}
 	}
 	return nil
 }
 
-// historyOfLastRelease returns the history for the values that the last release has stored. Its
-// file has the default in place of each text that it could not print.
-func historyOfLastRelease(values map[string]string) (h valueHistory) {
+// historyOfValues returns the history for a stored state that has only the agent's values. The file
+// of such a state has the default in place of each text that the command could not print then.
+func historyOfValues(values map[string]string) (h valueHistory) {
 	if values == nil {
 		return h
 	}
@@ -142,7 +158,6 @@ func (s *state) inferInFile() (keys []string) {
 }
 
 func (s *state) save(path string) error {
-	s.Values = s.latest()
 	content, err := json.Marshal(s)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/shared/file"
 	"serf/cmd/internal/render/serverlist"
 	"serf/sim/testutil"
 )
@@ -72,9 +73,9 @@ func FuzzState(f *testing.F) {
 	})
 }
 
-// The files in testdata/release are a template with all examples of the previous release, and the
-// state and the output that this release has written for it.
-func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
+// The files in testdata/release are a template with all examples of an early build, and the state
+// and the output that this build has written for it.
+func TestStoredStateGivesTheSameText(t *testing.T) {
 	const dir = "testdata/release/"
 	c := checks{"http": nil, "memcached": nil, "new": nil}
 	s := newState(c, nil)
@@ -102,9 +103,9 @@ func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
 	}
 }
 
-// The last release has written the files in testdata/values. It has printed the defaults for
+// The build 27774a74 has written the files in testdata/values. It has printed the defaults for
 // allow=10.1.0.0/16,10.2.0.0/16 and for version=1.4.2+build5.
-func TestValuesOfTheLastReleaseAreKept(t *testing.T) {
+func TestStoredValuesWithoutAHistoryAreKept(t *testing.T) {
 	const dir = "testdata/values/"
 	c := checks{"http": nil}
 	s := newState(c, nil)
@@ -119,16 +120,27 @@ func TestValuesOfTheLastReleaseAreKept(t *testing.T) {
 	wantFile(t, dir+"out", strings.Replace(string(p.text), "version 1.4.2+build5\n", "version 1\n", 1))
 	testutil.Want(t, "version", p.asked["version"], "1.4.2+build5")
 	wantError(t, p.skipped.problem(), `cannot use allow="10.1.0.0/16,10.2.0.0/16"`)
+}
 
-	// After a downgrade, that release finds all that it has stored.
-	path := filepath.Join(t.TempDir(), "state")
-	s = newState(c, map[string]string{})
-	testutil.Require(t, s.load(dir+"state.json"))
-	testutil.Require(t, s.save(path))
-	saved := readFields(t, path)
-	for name, want := range readFields(t, dir+"state.json") {
-		testutil.WantEqual(t, name, saved[name], want)
-	}
+func TestEachStoredFieldOutlastsARestart(t *testing.T) {
+	c := checks{"http": nil}
+	s := newState(c, nil)
+	testutil.Require(t, s.load("testdata/release/state.json"))
+	s.InFile = []string{"http"}
+	s.Rights = new(file.Rights)
+	s.Worked = map[string]string{"x": "1"}
+	s.Pending = []*pendingChange{{Texts: map[string]string{"x": "2"}, Failures: 1}}
+	s.Rejected = &rejection{Template: "a", Restored: "b"}
+	s.Loaded = "c"
+	s.LoadedValues = []string{}
+	s.Services["http"].WasEmptied = true
+	first, second := filepath.Join(t.TempDir(), "first"), filepath.Join(t.TempDir(), "second")
+	testutil.Require(t, s.save(first))
+
+	s = newState(c, nil)
+	testutil.Require(t, s.load(first))
+	testutil.Require(t, s.save(second))
+	testutil.WantEqual(t, "the state", readFields(t, second), readFields(t, first))
 }
 
 func readFields(t *testing.T, path string) (fields map[string]any) {
@@ -146,7 +158,9 @@ func TestStoredHeldValueStaysOutOfTheFile(t *testing.T) {
 	testutil.Require(t, s.load(dir+"state.json"))
 	path := filepath.Join(t.TempDir(), "state")
 	testutil.Require(t, s.save(path))
-	testutil.WantEqual(t, "the saved state", readFields(t, path), readFields(t, dir+"state.json"))
+	want := readFields(t, dir+"state.json")
+	delete(want, "Values") // they follow from Worked and Pending
+	testutil.WantEqual(t, "the saved state", readFields(t, path), want)
 
 	s.holdStored(time.Now(), defaultTiming)
 	wantError(t, s.problem(), `the reload failed with upload="50MB"`)
