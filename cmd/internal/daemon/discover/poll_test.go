@@ -47,7 +47,7 @@ func (a *fakeAgent) Join(_ context.Context, addrs []string, _ bool) (n int, err 
 		}
 	}
 	if n == 0 {
-		return 0, errors.New("1 error occurred:\n\t* failed to join X\n\n")
+		return 0, &agent.JoinError{Failures: []error{errors.New("failed to join X")}}
 	}
 	return n, nil
 }
