@@ -30,7 +30,7 @@ func TestStampTellsEqualEventsApart(t *testing.T) {
 	}
 }
 
-// The previous release compares Sum, and stores equal events once.
+// HashiCorp Serf stores equal events once, and passes them on without stamps.
 func TestOnlyTheSumOfStampsCoversEqualEvents(t *testing.T) {
 	one, two := newUser(t), newUser(t)
 	for u, stamps := range map[*UserEvents][]uint64{one: {7}, two: {8, 7}} {

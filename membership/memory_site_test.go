@@ -158,5 +158,5 @@ func (s *site) wantDeparted(when, want string, hosts ...*host) {
 	}
 }
 
-// withoutWatch makes a member send no handover, like HashiCorp Serf and earlier releases.
+// withoutWatch makes a member send no handover, like HashiCorp Serf.
 func withoutWatch(c *Config) { c.Swim.Variant.HashiCorp = true }

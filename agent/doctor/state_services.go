@@ -65,7 +65,7 @@ func (r *run) checkUnfinished(alive []*agent.Member) {
 		for _, s := range servicesOf(m) {
 			since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).VersionKey())
 			isOverdue := r.started.Sub(since) > unfinishedMax && (!since.IsZero() || !s.InDeploy)
-			// A long -healthy-for is a release in progress. An older agent does not announce that.
+			// A long -healthy-for is a release in progress.
 			isInstalling := servicetag.Tags(m.Tags).Progress(s.Name).Installing != ""
 			isStuck := s.Version == servicetag.Unfinished && isOverdue && !isInstalling
 			if isStuck && s.State != servicetag.Drained && m.Name != r.Agent.Name() {

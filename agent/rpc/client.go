@@ -181,7 +181,7 @@ type Selection struct {
 }
 
 // Known is like MembersFiltered, but includes the failed and left members that the agent remembers
-// from its previous run: see [agent.View.Known]. Older agents and HashiCorp Serf remember none.
+// from its previous run: see [agent.View.Known]. HashiCorp Serf remembers none.
 func (c *Client) Known(ctx context.Context, s Selection) ([]Member, error) {
 	command := "members-filtered"
 	if s.Strict {

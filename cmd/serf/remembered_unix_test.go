@@ -8,7 +8,7 @@ import (
 	"serf/cmd/internal/run/advice"
 )
 
-// Only the snapshot of an older program has the name of web9.
+// Only a snapshot without tags has the name of web9.
 func TestRollbackNamesMembersWithUnknownTags(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, advice.RollBack)

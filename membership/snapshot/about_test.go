@@ -40,7 +40,7 @@ func TestDepartedMembersKeepTheirTags(t *testing.T) {
 	}
 }
 
-// An older program skips the new comments, and appends its own lines after them.
+// HashiCorp Serf skips the comments, and appends its own lines after them.
 func TestOlderLinesOverrideComments(t *testing.T) {
 	const file = "# left: a 10.0.0.1:1\n# about: 77 private \"a\"{\"k\"\"v\"}\n# left: b 10.0.0.2:1\n# about: 77 \"b\"{\"k\"\"v\"}\n" +
 		"alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nnot-alive: b\nalive: b 10.0.0.2:1\n"

@@ -93,7 +93,8 @@ export function installOutcome(m, earlier) {
       const { old, requested } = before === unfinished ? (earlier.get(key) ?? {}) : { old: before };
       earlier.delete(key);
       const { failed, undone } = progress(m, service);
-      // An older agent does not announce a failure, and only has its old version again.
+      // A server whose tags are full does not announce a failure, and only has its old version
+      // again.
       const hasReverted = failed || undone || (old === after && requested !== after);
       if (hasReverted) return { service, look: 'warn', text: `reverted to ${service} ${after}` };
       if (old === after) return { service, look: false, text: `reinstalled ${service} ${after}` };

@@ -6,7 +6,7 @@ const rowsMax = 10; // until the user asks for all
 
 const $ = (id) => document.getElementById(id);
 
-// author returns who has made a change. An older agent records only the member.
+// author returns who has made a change. A stored value may have only the member.
 const author = ({ by, user }) => (user ? `${user} on ${by}` : by);
 
 function valueRow([key, change]) {

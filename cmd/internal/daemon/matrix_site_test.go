@@ -17,7 +17,6 @@ import (
 	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/cmd/internal/daemon/check"
-	"serf/cmd/internal/daemon/check/attempt"
 	"serf/cmd/internal/render"
 	"serf/cmd/internal/run/releasemember"
 	"serf/cmd/internal/run/runtest"
@@ -65,7 +64,6 @@ type siteQuirks struct {
 	hasLock         bool          // the check script fails if it is already running
 	hasShortBacklog bool          // in a peak, most of the wait is that for the connection
 	hasReload       bool          // a command passes the file to the load balancer
-	hasOlderServer  bool          // see asInLastRelease
 	front           frontPort
 }
 
@@ -256,28 +254,10 @@ func (s *matrixSite) serveReleases(a *siteServer) {
 	h := s.Hosts[a.index]
 	a.monitor.Start(h.Agent)
 	h.Statuses = a.monitor.Statuses
-	if s.hasOlderServer && a.name == victim {
-		h.Statuses = func() []check.Status { return s.asInLastRelease(a.monitor.Statuses()) }
-	}
 	h.OnEnd = func(version string) { s.install(a, version) }
 	h.SetServices(a.monitor)
 	h.Releases = releasemember.Open(s.path(a.name), a.name, []string{"http"}, a.monitor, h.Log)
 	h.Releases.Serve(h.Responder, &runtest.ReleaseHost{Host: h, Services: []string{"http"}})
-}
-
-// asInLastRelease imitates how the last release of serf judges a timeout: it means busy however
-// long it lasts, but broken behind a redirect. All else of that server is the current code.
-func (s *matrixSite) asInLastRelease(statuses []check.Status) []check.Status {
-	for i, status := range statuses {
-		hasTimedOut := status.Failure == attempt.Slow || status.Failure == attempt.Hung
-		switch {
-		case hasTimedOut && s.redirects:
-			statuses[i].Failure = attempt.Failed
-		case hasTimedOut:
-			statuses[i].Failure = attempt.Slow
-		}
-	}
-	return statuses
 }
 
 // brokenVersions has the state of each version that does not work.

@@ -176,10 +176,6 @@ var releaseSituations = []matrixSituation{
 	row("release+all-hang+rollback", func(s *matrixSite) { s.hasReleased("v2").allBreak(appHangs, 18*second).repairs("v1") }).
 		only(runsCode),
 	row("release+peak+rollback", func(s *matrixSite) { s.hasReleased("v2").longPeak().rollsBack("v1") }),
-
-	// The older server waits for a turn, so the fix can take longer.
-	row("older-server+all-hang+fix", func(s *matrixSite) { s.allBreak(appHangs, time.Minute).installs("v2") }).
-		only(runsCode).with(siteQuirks{hasOlderServer: true}),
 }
 
 // matrixCell is a situation in a set-up of one size.

@@ -57,7 +57,7 @@ func appendHandover(dst []byte, now int64, h handover) []byte {
 	return msgpack.AppendBool(dst, h.hasList)
 }
 
-// decodeHandover returns errNoHandover if b is from another program or an older release.
+// decodeHandover returns errNoHandover if b is something else, as from HashiCorp Serf.
 func decodeHandover(now int64, b []byte) (h handover, err error) {
 	b, isHandover := bytes.CutPrefix(b, []byte(handoverMark))
 	if !isHandover {

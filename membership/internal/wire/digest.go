@@ -6,7 +6,7 @@ import "encoding/binary"
 // that members notice within seconds when they differ, whatever the cause.
 type Digest struct {
 	Members uint64 // hash of the members that have not departed, with their last intents
-	// Failed is a hash of the failed members. It may differ for good: older programs do not hand
+	// Failed is a hash of the failed members. It may differ for good: HashiCorp Serf does not hand
 	// over the failures from before a join.
 	Failed   uint32
 	Events   uint64 // hash of the user events in the range

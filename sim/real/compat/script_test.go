@@ -63,7 +63,7 @@ const jsonKey = "MDEyMzQ1Njc4OWFiY2RlZg=="
 var jsonLines = []string{
 	"doctor -quick", "event e", "force-leave -prune n1", "info", "join OWN", "keys -use=" + jsonKey,
 	"members -name=a -name=b c", "query -wait -timeout=11s q", "reachability", "rtt n1",
-	"run -all slow", "tags -set drain_none=x",
+	"run -all slow", "tags -set drain_none=x", "values",
 }
 
 // runAllWithJSON lets each command wait for an agent that is paused.
@@ -104,7 +104,6 @@ func TestEachCommandWithJSONIsCompared(t *testing.T) {
 	testutil.Require(t, err)
 	testutil.Require(t, json.Unmarshal(out, &commands))
 	compared := []string{"leave", "monitor", "release"}
-	compared = append(compared, "values") // the last release lacks it
 	for _, line := range jsonLines {
 		compared = append(compared, strings.Fields(line)[0])
 	}

@@ -42,7 +42,7 @@ func New(a *agent.Agent) *Relay { return &Relay{agent: a} }
 //
 // mayDrain is the right of the client for which the agent sends the request.
 func (s *Relay) Send(ctx context.Context, member string, request []byte, mayDrain bool) []byte {
-	r := wire.Relayed{Agent: s.agent.Name(), HasCause: true}
+	r := wire.Relayed{Agent: s.agent.Name()}
 	m := s.findMember(member)
 	switch {
 	case m == nil:

@@ -82,7 +82,7 @@ func TestOnlyServicesThatWereUpAreAwaited(t *testing.T) {
 
 func TestLongWaitForAMemberIsShownAndCanBeStopped(t *testing.T) {
 	for stopped, want := range map[time.Duration]string{4 * time.Second: "", 6 * time.Second: "n1 > waiting for its services: http is down"} {
-		withStub(t, 2, plan{"prepare": {says(wire.Reply{State: wire.StatePrepared, Version: wire.Version, Challenge: []byte("c")})}, "health": {stillDown}}, func(c *stub) {
+		withStub(t, 2, plan{"prepare": {says(wire.Reply{State: wire.StatePrepared, Challenge: []byte("c")})}, "health": {stillDown}}, func(c *stub) {
 			c.Batch, c.Drain = 1, time.Second
 			time.AfterFunc(stopped, c.stop)
 			c.want(stopped, "n1 unknown: the run ended before the member was back in service: http is down", "n2 skipped")

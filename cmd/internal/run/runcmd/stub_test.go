@@ -51,7 +51,7 @@ func says(r wire.Reply) answer {
 }
 
 func is(state wire.Outcome) answer {
-	return says(wire.Reply{State: state, Version: wire.Version})
+	return says(wire.Reply{State: state})
 }
 
 func fails(r wire.Relayed) answer {
@@ -81,7 +81,7 @@ var (
 	closed     = fails(wire.Relayed{Error: "EOF", Closed: true})
 	left       = fails(wire.Relayed{Error: "member has left", Gone: true, Cause: wire.FullCause{MemberLeft: true, TargetLeft: true}})
 	overloaded = fails(wire.Relayed{Error: runlink.ErrOverloaded.Error(), Cause: wire.FullCause{Overloaded: true}})
-	wantsKey   = says(wire.Reply{State: wire.StatePrepared, Version: wire.Version, NeedsSignature: true, Signer: "alice"})
+	wantsKey   = says(wire.Reply{State: wire.StatePrepared, NeedsSignature: true, Signer: "alice"})
 )
 
 // withStub runs test with a command for n1 to nN. Steps that p omits succeed.

@@ -88,18 +88,12 @@ func (in *incoming) key() wire.Digest {
 
 // Reply handles one request.
 func (s *Server) Reply(ctx context.Context, r runlink.Request) *wire.Reply {
-	reply := s.handle(ctx, r)
-	reply.HasCause = true
-	return reply
-}
-
-func (s *Server) handle(ctx context.Context, r runlink.Request) *wire.Reply {
 	q, err := wire.Decode[wire.Request](r.Body)
 	isQuestion := q.Step == wire.StepStatus || q.Step == wire.StepCommit
 	isTooLong := len(q.Keys) > wire.OfferedMax || len(q.Payload) > wire.PayloadBytesMax
 	switch {
-	case err == nil && (q.Version < wire.VersionMin || q.Version > wire.Version):
-		return wire.Refusal(wire.Unsupported, "the member supports only versions %d to %d of serf run", wire.VersionMin, wire.Version)
+	case err == nil && q.Version != wire.Version:
+		return wire.Refusal(wire.Unsupported, "the member supports only version %d of serf run", wire.Version)
 	case err != nil || (!isQuestion && !q.Run.IsValid()) || isTooLong:
 		return wire.Refusal(wire.Unsupported, "the member cannot read the request")
 	case q.Member != s.agent.Name():
@@ -149,7 +143,6 @@ func (s *Server) noteRefusal(in *incoming, r *wire.Reply) *wire.Reply {
 // prepare replies with a refusal or a challenge.
 func (s *Server) prepare(in *incoming) *wire.Reply {
 	r := s.admit(in)
-	r.Version = wire.Version
 	if r.State != wire.StatePrepared {
 		return r
 	}

@@ -110,28 +110,14 @@ func TestMalformedRequestsAreUnsupported(t *testing.T) {
 		} {
 			s.want(wire.StepStart, "unsupported: the member cannot read the request", change)
 		}
-		for _, version := range []int{wire.VersionMin - 1, wire.Version + 1} {
-			s.want(wire.StepStart, "unsupported: the member supports only versions 1 to 4 of serf run", func(q *wire.Request) { q.Version = version })
+		for _, version := range []int{wire.Version - 1, wire.Version + 1} {
+			s.want(wire.StepStart, "unsupported: the member supports only version 4 of serf run", func(q *wire.Request) { q.Version = version })
 		}
 		s.want("restart", "unsupported: the member does not support the requested step")
 		_, err := wire.Decode[wire.Request](wire.Encode(map[string]string{"Version": "one"}))
 		testutil.Want(t, "a field of another type", err, wire.ErrMalformed)
 		w.WantStarts()
 	})
-}
-
-// The command of the previous release sends the versions 1, 2 and 4. After a lower version than 4
-// in the reply, it would no longer ask the member about its checks.
-func TestVersionsOneToFourGetAReplyWithFour(t *testing.T) {
-	for version := 1; version <= 4; version++ {
-		runtest.InWorld(t, 1, func(w *runtest.World) {
-			s := newSession(w, runcmd.Command{Name: "deploy"})
-			s.start.Version = version
-			testutil.Want(w.T, "the version of the reply", s.want(wire.StepPrepare, "prepared").Version, 4)
-			s.send(wire.StepStart)
-			testutil.Want(w.T, "the outcome", s.send(wire.StepWait, hold(time.Hour)).State, wire.OK)
-		})
-	}
 }
 
 func TestRepliesCarryTheirCause(t *testing.T) {
@@ -149,7 +135,6 @@ func TestRepliesCarryTheirCause(t *testing.T) {
 		} {
 			r := s.send(tt.step, tt.change)
 			testutil.WantEqual(w.T, name, r.Cause, tt.want)
-			testutil.Want(w.T, name+" has a cause", r.HasCause, true)
 		}
 	})
 }
@@ -283,6 +268,5 @@ func TestRefusalHasNoChallengeAndOutranksBusy(t *testing.T) {
 		newSession(w, runcmd.Command{Name: "deploy"}).want(wire.StepStart, "running")
 		r := newSession(w, runcmd.Command{Name: "deploy"}).want(wire.StepPrepare, "denied: needs a signature", func(q *wire.Request) { q.Signature, q.Offer = nil, true })
 		testutil.Want(t, "length of the challenge", len(r.Challenge), 0)
-		testutil.Want(t, "version", r.Version, wire.Version)
 	})
 }

@@ -34,10 +34,8 @@ import (
 )
 
 const (
-	// Version is that of each request and of the reply to a prepare. Members refuse requests with a
-	// later one, and treat those from VersionMin on alike. The command of the previous release
-	// sends lower ones, and no longer asks a member about its checks if the reply has a lower one.
-	Version, VersionMin = 4, 1
+	// Version is that of each request. Members refuse requests with another one.
+	Version = 4
 	// PayloadBytesMax limits the payload of a run.
 	PayloadBytesMax = 64 << 10
 	// OutputBytesMax is how much of the end of its output a result has.
@@ -154,13 +152,11 @@ type Seen struct {
 type Reply struct {
 	_struct struct{} `codec:",omitempty"` //lint:ignore U1000 options of the library
 
-	Version int // see Version
-	State   Outcome
-	Detail  string
-	Signer  string // first field of the line that allows the key
+	State  Outcome
+	Detail string
+	Signer string // first field of the line that allows the key
 
-	Cause    FullCause // of Detail, or of Drain
-	HasCause bool      // set in each reply of a member; only the last release reads it
+	Cause FullCause // of Detail, or of Drain
 
 	// After a prepare, in the state prepared or busy.
 	Challenge      []byte
@@ -200,8 +196,7 @@ type Relayed struct {
 	Closed bool // the member has closed the stream without a reply
 	Gone   bool // the member has failed, has left or is not known
 
-	Cause    FullCause // of Error
-	HasCause bool      // set in each message of an agent; only the last release reads it
+	Cause FullCause // of Error
 }
 
 // AsReply returns the reason why there is no reply as the detail of an outcome.

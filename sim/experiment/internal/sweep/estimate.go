@@ -120,8 +120,8 @@ func (s *summary) totals() (list []report.Figure) {
 	return list
 }
 
-// allCases returns the sum of f.Of over the seeds, or 0 if one lacks it. If an older build began
-// the sweep, the sum of the other seeds would give "20 of 10".
+// allCases returns the sum of f.Of over the seeds, or 0 if one lacks it. In a resumed sweep whose
+// stored results lack that field, the sum of the other seeds would give "20 of 10".
 func (s *summary) allCases(f report.Figure) (sum float64) {
 	for _, of := range s.cases[f.Name] {
 		if of == 0 {
