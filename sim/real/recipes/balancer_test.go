@@ -223,7 +223,7 @@ func testCaddyImportsADirectory(s *site) {
 
 func testHAProxyByDNS(s *site) {
 	webs, lb := s.newWebServers(3), s.newHost("lb")
-	s.blocks = append(s.blocks, readPage(s.T, "../../../docs/reference/render.md")...)
+	s.blocks = append(s.blocks, readPage(s.T, "../../../docs/internals/rare-cases.md")...)
 	lb.write("/etc/serf/dns.json", `{"dns_addr": "127.0.0.1:7353"}`)
 	s.install(s.heading, lb)
 	s.start(webs)
