@@ -287,7 +287,7 @@ func TestHungMemberDoesNotBlockPublish(t *testing.T) {
 		if got := agents[0].Stats()["trouble"]["application_messages_dropped"]; got != missed {
 			t.Errorf("%s updates are counted as dropped, but %s were", got, missed)
 		}
-		w.wantLine(agents[0], "[WARN] agent: dropped updates for members that are slow or unreachable: n2")
+		w.wantLine(agents[0], "[WARN] agent: dropped updates for members that are slow or do not respond: n2")
 	})
 }
 

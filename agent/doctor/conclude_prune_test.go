@@ -76,5 +76,5 @@ func TestPrivateMembersAreNotCalledFailed(t *testing.T) {
 			texts = append(texts, c.Text)
 		}
 	}
-	testutil.WantList(t, "warnings", texts, "2 members (web1, web2): absent, and not pruned")
+	testutil.WantList(t, "warnings", texts, "2 members (web1, web2): not responding, and not pruned")
 }

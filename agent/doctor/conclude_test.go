@@ -320,7 +320,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 			"^fail peer: 2 members .*snapshot.* => .*gone for good: serf force-leave -prune NAME$"},
 		{"snapshot of a doubtful agent", func(e *evidence, _ *peer) { e.private, e.local.doubtful = []*peer{{name: "n9"}}, true }, ""},
 		{"named member that is remembered", gone(diag.Refused, func(e *evidence, p *peer) { p.absentFor, e.local.named = time.Hour, "n2" }),
-			"peer: n2 .*; n2 has been absent for 1h0m0s => "},
+			"peer: n2 .*; n2 has not been listed as alive for 1h0m0s => "},
 		{"member with another key", gone(diag.OtherKey), "=> .*serf keys -list -format.*HashiCorp Serf agent needs its keyring file"},
 		{"one reboot", failedBefore(1, agent.CauseNoResponse), ""},
 		{"flapping link", failedBefore(3, agent.CauseNoResponse), "^warn failures: n2 .*3 times.*no response.* => run serf doctor on n2"},

@@ -181,7 +181,7 @@ func TestIsolatedAgentNamesReapedMembers(t *testing.T) {
 		if n := len(a.Members()); n != 1 {
 			t.Fatalf("got %d members, want the others reaped", n)
 		}
-		wantFindings(t, a, Options{}, "cluster", "fail cluster: this agent is isolated.*; 2 members missing: n2, n3 => .*gone for good: serf force-leave -prune NAME")
+		wantFindings(t, a, Options{}, "cluster", "fail cluster: this agent is isolated.*; waiting for 2 members: n2, n3 => .*gone for good: serf force-leave -prune NAME")
 		wantFindings(t, a, Options{}, "seeds", "")
 	})
 }

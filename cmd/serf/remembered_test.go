@@ -44,7 +44,7 @@ func TestForceLeaveKnowsRememberedAndPrivateMembers(t *testing.T) {
 }
 
 func TestMembersNamesRememberedOnesOnlyOnATerminal(t *testing.T) {
-	const hint = "hint: add -remembered to see the members that have been absent since this agent started: web2\n"
+	const hint = "hint: add -remembered to see the members that failed or left before this agent started: web2\n"
 	addr := withAbsent(t)
 	for _, tt := range []struct {
 		flags      string

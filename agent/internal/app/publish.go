@@ -113,7 +113,7 @@ func (p *Publisher) Flush(now time.Time, leaving bool, send func(member string, 
 	if n, members := p.sender.TakeDropped(); n > 0 {
 		p.calls.messagesDropped.Add(uint64(n))
 		p.calls.log.PrintfLimited("updates dropped", journal.Warn, "agent",
-			"dropped updates for members that are slow or unreachable: %s", logtext.SomeNames(members))
+			"dropped updates for members that are slow or do not respond: %s", logtext.SomeNames(members))
 	}
 }
 

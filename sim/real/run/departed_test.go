@@ -189,7 +189,7 @@ func TestDeadServerGivesTheSameAnswersAfterRestarts(t *testing.T) {
 	testutil.Want(t, "on a later host", w.answersOf(later), before)
 
 	// The hints name the member, its time and the remedy, which must work for all hosts.
-	const since = `hint: web3 has been absent since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d .*`
+	const since = `hint: web3 has not been seen since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d .*`
 	w.wantLines(w.releaseNext(later).Stderr, since, "hint: if web3 is gone for good, run serf force-leave .*-prune web3")
 	w.wantLines(w.serf(later, "run", "-all sh true").Stderr, since, "hint: .* remove web3 with serf force-leave .*web3")
 	later.MustRun(t, "force-leave", "-prune", "web3")
@@ -251,7 +251,7 @@ func TestRunCountsHostsThatStayDownAfterAPowerCut(t *testing.T) {
 	} {
 		r := w.serf(back[0], "run", flags+" sh true")
 		var named []string
-		if match := regexp.MustCompile(`(?m)^hint: (.+) (has|have) been absent since`).FindStringSubmatch(r.Stderr); match != nil {
+		if match := regexp.MustCompile(`(?m)^hint: (.+) (has|have) not been seen since`).FindStringSubmatch(r.Stderr); match != nil {
 			named = strings.Split(match[1], ", ")
 		}
 		testutil.Want(t, flags+": absent members", strings.Join(named, " "), want)

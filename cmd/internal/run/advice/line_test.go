@@ -63,7 +63,7 @@ func TestOneCommandPrunesAllFailedMembers(t *testing.T) {
 	for _, name := range []string{"a b", "-x", "c"} {
 		r.Results = append(r.Results, runcmd.Result{Member: name, Outcome: wire.Unreachable, Cause: wire.Cause{MemberFailed: true}})
 	}
-	const absent = "a b, c have been absent since 2027-01-02 10:00:00 UTC or earlier; the member list shows them only with -remembered"
+	const absent = "a b, c have not been seen since 2027-01-02 10:00:00 UTC or earlier; the member list shows them only with -remembered"
 	testutil.WantList(t, "for all members", texts(r.Hints()), absent,
 		"add -status=alive, or remove the failed members with serf force-leave -prune -- -x 'a b' c")
 	r.HasNodes = true

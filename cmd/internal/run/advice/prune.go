@@ -38,7 +38,7 @@ func (c Call) absences(names []string) Line {
 		latest = max(latest, c.AbsentSince[name])
 	}
 	return linef(oneOrSeveral(absent,
-		"%s has been absent since %s; the member list shows it only with -remembered",
-		"%s have been absent since %s or earlier; the member list shows them only with -remembered",
+		"%s has not been seen since %s; the member list shows it only with -remembered",
+		"%s have not been seen since %s or earlier; the member list shows them only with -remembered",
 	), listNames(absent), latest)
 }

@@ -83,8 +83,8 @@ def eventually(test: Callable[[Agent], Result]) -> Result:
 def require_members(running: Agent, names: list[str]) -> None:
     missing = sorted(set(names) - set(running.alive()))
     if missing:
-        raise Stop("The hosts do not form one cluster: this agent is missing "
-                   f"{', '.join(missing)}. Run sudo serf doctor on the host.")
+        raise Stop("The hosts do not form one cluster: this agent does not list "
+                   f"{', '.join(missing)} as alive. Run sudo serf doctor on the host.")
 
 
 def main(inventory: Inventory, orders: Orders) -> None:
