@@ -11,6 +11,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"golang.org/x/text/unicode/norm"
+
 	"serf/agent/shared/file"
 	"serf/cmd/internal/display"
 )
@@ -105,15 +107,19 @@ func (h hosts) checkEncoding(output []byte, names []string) error {
 	return nil
 }
 
-// normalize removes the differences that do not tell hosts apart: case, surrounding space, and an
-// underscore in place of a hyphen, because a provider's names can have one but host names cannot.
+// normalize removes the differences that do not tell hosts apart: case, surrounding space, accents
+// as separate characters, and an underscore in place of a hyphen, because a provider's names can
+// have one but host names cannot.
 func normalize(text string) string {
-	return strings.Map(func(r rune) rune {
+	// NFKC would turn the symbol in "web3™" into letters, which would hide the name.
+	text = norm.NFC.String(strings.TrimSpace(text))
+	text = strings.Map(func(r rune) rune {
 		if r == '_' {
 			return '-'
 		}
 		return unicode.ToLower(unicode.ToUpper(r))
-	}, strings.TrimSpace(text))
+	}, text)
+	return norm.NFC.String(text) // some accents combine only with the small letter, as in "ǰ"
 }
 
 // withoutDomain returns a normalized name up to its first dot. It returns the whole name if the

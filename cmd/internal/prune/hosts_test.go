@@ -4,7 +4,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"unicode"
 
+	"golang.org/x/text/unicode/norm"
 	"pgregory.net/rapid"
 
 	"serf/sim/testutil"
@@ -27,6 +29,13 @@ func TestNamesAreFoundInAnyOutput(t *testing.T) {
 		{"web3", `"web1\nweb3"`, true},
 		{"web3", `"\u001b[31mweb3\u001b[0m"`, true},
 		{"büro", `"b\u00fcro"`, true},
+		{"büro", `"bu\u0308ro"`, true},
+		{"büro", "BU\u0308RO", true},
+		{"bu\u0308ro", "BÜRO", true},
+		{"\u01f0", "J\u030c", true}, // only the small letter has a composed form
+		{"vi\u1ec7t", "vie\u0302\u0323t", true},
+		{"büro", "buro", false},
+		{"web3", "web3™", true},
 		{`a\nb`, `a\nb`, true},
 		{"web3", "\ufeffweb3\r\n", true},
 		{"web3", "\xff\xfew\x00e\x00b\x003\x00", true},
@@ -55,6 +64,25 @@ func TestNamesAreFoundInAnyOutput(t *testing.T) {
 	} {
 		if got := findHosts([]byte(tt.output), []string{tt.name}).mayExist(tt.name); got != tt.want {
 			t.Errorf("%q in %q: got %v, want %v", tt.name, tt.output, got, tt.want)
+		}
+	}
+}
+
+func TestAccentsMatchInEachNormalizationForm(t *testing.T) {
+	for r := range unicode.MaxRune {
+		letter := string(r)
+		isSampled := !unicode.Is(unicode.Hangul, r) || r%100 == 0 // all syllables would take seconds
+		if !unicode.IsLetter(r) || !isSampled || norm.NFD.IsNormalString(letter) {
+			continue
+		}
+		forms := []string{letter, norm.NFC.String(letter), norm.NFD.String(letter)}
+		for _, inName := range forms {
+			for _, inList := range forms {
+				name, output := inName+"-b"+inName+".example", "web1\n"+inList+"-B"+inList+"\n"
+				if !findHosts([]byte(output), []string{name}).mayExist(name) {
+					t.Fatalf("%+q is not found in %+q", name, output)
+				}
+			}
 		}
 	}
 }
