@@ -10,13 +10,22 @@ import (
 	"unicode/utf8"
 )
 
+// alphabet has the characters of base64. A text with only these is probably a truncated key.
+const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
+
 // For returns a hint for text, or "" if it is a valid key or the error already says enough.
 func For(text string) string {
 	if hint := Misformatted(text); hint != "" {
 		return hint
 	}
+	if _, value, _ := strings.Cut(text, "="); isKey(strings.Trim(value, `"'`)) {
+		return "give only the key, without the name and the = before it"
+	}
 	key, err := base64.StdEncoding.DecodeString(text)
-	if err != nil || text == "" || isKeySize(len(key)) {
+	switch {
+	case err != nil && strings.Trim(text, alphabet) == "":
+		return "copy the whole key as serf keygen printed it: 44 characters that end with ="
+	case err != nil || text == "" || isKeySize(len(key)):
 		return ""
 	}
 	return fmt.Sprintf("copy the whole key as serf keygen printed it: this one decodes to %d bytes", len(key))
