@@ -116,7 +116,7 @@ func (c *conclusion) absence(p *peer) finding {
 	case absentForOthersToo:
 		// A remote finding already rules out this host as the cause.
 		if !f.remote {
-			f.text += "; it does not respond to other members either"
+			f.text += "; other members get no response either"
 		}
 	}
 	if f.result == Warn && !p.isAlive() {
@@ -215,7 +215,7 @@ func (c *conclusion) unreachable(p *peer) finding {
 		return finding{remote: true, remedy: listener + "; if ps shows it as stopped (T), resume it: kill -CONT PID",
 			text: "connections are accepted, but nothing replies: the agent may be frozen, or a hung program or a proxy may be using its port"}
 	case obstacleHostDown:
-		return finding{result: Warn, text: "no host was found at its address: the host or a link on the way is down, or the address has changed" + c.otherLink(p),
+		return finding{result: Warn, text: "the network cannot find its host: the host or a link to it is down, or its address has changed" + c.otherLink(p),
 			remedy: fmt.Sprintf("check the power, link and address of %s; check the route to it: ip route get %v", host, ip)}
 	}
 	return finding{result: Warn, text: "no answer: its host may be down or disconnected, or a firewall or router may be dropping the packets",

@@ -162,8 +162,8 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		}), `^fail peer: n2 .*the agent has stopped.*; n2 last failed 1m0s ago \(reported by n3\)`},
 		{"frozen", gone(diag.Silent), "^fail peer: .*frozen.* or a hung program.* => .*ss -ltnp"},
 		{"one silent stream", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.stream.add(diag.Silent, nil) }), "no answer: its host may"},
-		{"unplugged", gone(diag.HostDown), "no host was found"},
-		{"no answer", gone(diag.NoAnswer, asked(0, 50)), "host may be down .*or a firewall or router may be dropping the packets; it does not respond to other members either => ping -c 3 10.0.0.2"},
+		{"unplugged", gone(diag.HostDown), "the network cannot find its host"},
+		{"no answer", gone(diag.NoAnswer, asked(0, 50)), "host may be down .*or a firewall or router may be dropping the packets; other members get no response either => ping -c 3 10.0.0.2"},
 		{"shut down", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.failure.Cause = agent.CauseStopped }), "as after a shutdown"},
 		{"rejected", gone(diag.Rejected), "^fail peer: .*a firewall rejects"},
 		{"firewall answers only some", everywhere(func(e *evidence, p *peer) {

@@ -89,7 +89,7 @@ func (r *reporter) set(subject string, level journal.Level, err error) {
 		p.text = err.Error()
 	case p != nil:
 		delete(r.problems, subject)
-		r.printf(levelInfo, "resolved; this no longer applies: %s", p.text)
+		r.printf(levelInfo, "this earlier problem is resolved: %s", p.text)
 	}
 }
 

@@ -32,13 +32,13 @@ func TestEachServerThatFailsTheCheckIsReported(t *testing.T) {
 	awaitList("http", failsFor("c", ""))
 	s.c.isDown.Store(true)
 	awaitList("http", rpc.RenderedList{})
-	s.wantLog("resolved; this no longer applies: -check", 0)
+	s.wantLog("this earlier problem is resolved: -check", 0)
 
 	s.c.isDown.Store(false)
 	awaitList("http", failsFor("c", ""))
 	s.c.isSick.Store(false)
 	awaitList("http", rpc.RenderedList{})
-	s.awaitLog("resolved; this no longer applies: -check")
+	s.awaitLog("this earlier problem is resolved: -check")
 }
 
 // closedAddr returns a local address that refuses connections.

@@ -122,11 +122,20 @@ func (s *source) poll(ctx context.Context) reading {
 	r, err := s.read(ctx)
 	if err != nil {
 		s.close()
-		r = reading{err: fmt.Errorf("cannot get the members from the agent: %w", err)}
+		r = reading{err: requestError(err, "members")}
 		r.isRefused = s.connections == 0 && errors.Is(err, rpc.ErrOtherUser)
 	}
 	r.at = time.Now()
 	return r
+}
+
+// requestError describes a failed request for what, or returns nil if err is nil.
+func requestError(err error, what string) error {
+	if errors.Is(err, rpc.ErrClosed) {
+		// The text of that error is HashiCorp Serf's, and seems to blame this program.
+		err = errors.New("the connection was closed")
+	}
+	return wrap(err, "cannot get the %s from the agent", what)
 }
 
 func (s *source) read(ctx context.Context) (r reading, err error) {

@@ -435,7 +435,7 @@ func TestJoinAddresses(t *testing.T) {
 		"unknown-name": {"no-such-host.invalid", "if they do, fix the address"},
 		// The resolver asks no server for this domain.
 		"no-such-name": {"no-such-host.onion", "fix the address, or its entry"},
-		"missing-host": {"10.91.255.253", "no host was found.* => check the power"},
+		"missing-host": {"10.91.255.253", "the network cannot find its host.* => check the power"},
 	} {
 		scenarios[name] = func(w *world) {
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join="+c.seed)

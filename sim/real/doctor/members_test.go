@@ -142,9 +142,9 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m[2].Host.SetCarrier(false)
 			w.diagnose(m[2], "^fail address: eth0.* is not connected => .*check its cable")
 			// The kernel may already have given up the neighbour.
-			w.diagnose(m[0], "peer: n3 .*(host may be down or disconnected|no host was found at its address).*it does not respond to other members either")
+			w.diagnose(m[0], "peer: n3 .*(host may be down or disconnected|the network cannot find its host).*other members get no response either")
 			m[0].Host.IP("neigh flush dev eth0")
-			w.diagnose(m[0], "peer: n3 .*no host was found at its address")
+			w.diagnose(m[0], "peer: n3 .*the network cannot find its host")
 			m[2].Host.SetCarrier(true)
 			w.cured(m[0])
 		},

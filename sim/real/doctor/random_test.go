@@ -117,7 +117,7 @@ var claims = []struct {
 	{"peer: .*no contact", unplugged | filters},
 	{"peer: .*a firewall rejects", rejects},
 	{"peer: .*this host's firewall", blocksUDP},
-	{"peer: .*no host was found", unplugged},
+	{"peer: .*the network cannot find its host", unplugged},
 	{"peer: .*as after a shutdown", stopped | otherProgram | otherKey},
 	{"peer: .*no answer", unplugged | filters},
 	{"udp: .*only UDP replies", blocksNewUDP},

@@ -160,7 +160,7 @@ func testNginx(s *site) {
 	lb.sh("rm /etc/nginx/conf.d/clash.conf")
 	tr.awaitServers("web2")
 	// Until this load is confirmed, a typo would restore the list before it.
-	lb.awaitRenderLog("resolved; this no longer applies: cannot reload.*did not start a new child")
+	lb.awaitRenderLog("this earlier problem is resolved: cannot reload.*did not start a new child")
 
 	checkRejectedTemplate(lb, tr)
 }
@@ -187,7 +187,7 @@ func checkRejectedTemplate(lb *balancer, tr *traffic) {
 
 	lb.write(template, correct)
 	lb.sh(reload)
-	lb.awaitRenderLog(`resolved; this no longer applies: cannot reload.*unknown directive`)
+	lb.awaitRenderLog(`this earlier problem is resolved: cannot reload.*unknown directive`)
 }
 
 // The template names an application that no server has yet.

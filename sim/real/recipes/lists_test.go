@@ -132,7 +132,7 @@ func testPeerLists(s *site) {
 	app.leave()
 	app.await("cat /run/serf-render@memcached.log", "cannot get the members")
 	app.MustStart(s, "-join="+webs[0].Bind)
-	app.await("cat /run/serf-render@memcached.log", "resolved; this no longer applies: ")
+	app.await("cat /run/serf-render@memcached.log", "this earlier problem is resolved: ")
 	testutil.Want(s, "the lists after a rolling restart", app.sh(state), before)
 
 	webs[0].sh("systemctl stop memcached")

@@ -48,7 +48,7 @@ func testMesh(s *site) {
 		for _, h := range webs {
 			h.await("serf members -strict -status=alive | grep -c wg_key", "^3\n$")
 		}
-		h.await("cat /run/serf-render@wireguard.log", "resolved; this no longer applies: ")
+		h.await("cat /run/serf-render@wireguard.log", "this earlier problem is resolved: ")
 	}
 	for _, h := range webs {
 		if after := h.sh(writes) + h.read(file); after != before[h] {

@@ -60,7 +60,7 @@ func TestDoctorWarnsOfAFirewallAtTheSecondServer(t *testing.T) {
 	r.awaitList("n2 n3")
 	webs[1].Host.Heal()
 	awaitDoctor(t, lb, "-check fails", false)
-	r.awaitLog("resolved; this no longer applies: -check fails")
+	r.awaitLog("this earlier problem is resolved: -check fails")
 }
 
 func TestDoctorWarnsWhileACheckPassesWithARedirect(t *testing.T) {

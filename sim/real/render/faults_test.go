@@ -50,7 +50,7 @@ func TestListSurvivesCrashesOfBothKindsOfAgents(t *testing.T) {
 			// The new agent is alone, and has no reason to doubt that.
 			local.Kill()
 			local.MustStart(t)
-			r.awaitLog("resolved; this no longer applies: cannot get the members")
+			r.awaitLog("this earlier problem is resolved: cannot get the members")
 			first.Close()
 			r.awaitList("n3")
 			if got, want := r.reloads(), []string{"n2 n3 n4", "n2 n3", "n3"}; !slices.Equal(got, want) {
@@ -78,5 +78,5 @@ func TestFullDiskKeepsTheOldFile(t *testing.T) {
 	testutil.CheckFile(t, out, "old\n")
 	testutil.Require(t, os.Remove(filler))
 	r.awaitList("n1")
-	r.awaitLog("resolved; this no longer applies: cannot store")
+	r.awaitLog("this earlier problem is resolved: cannot store")
 }

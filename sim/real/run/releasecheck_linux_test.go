@@ -146,6 +146,6 @@ func TestReleaseKeepsTheOnlyServerThatTheBalancerReaches(t *testing.T) {
 	s.start("v2")(1, ".*web1 .*cannot connect to any other server.*", "hint: let that load balancer connect to the other servers.*")
 	s.wantVersions("v1")
 	web2.Heal()
-	awaitLog("resolved; this no longer applies: -check fails")
+	awaitLog("this earlier problem is resolved: -check fails")
 	s.start("v2")(0)
 }
