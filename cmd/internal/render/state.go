@@ -12,6 +12,7 @@ import (
 
 	"serf/agent/shared/file"
 	"serf/cmd/internal/render/serverlist"
+	"serf/membership/valuetable"
 )
 
 const (
@@ -39,7 +40,8 @@ type state struct {
 	Rejected *rejection `json:",omitempty"`
 	// Loaded is the digest of the last template whose text the program has loaded.
 	Loaded string `json:",omitempty"`
-	// LoadedValues has layout.valueNames of that template. It is nil if they are not known.
+	// LoadedValues has layout.valueNames of that template, and of those whose reloads have failed
+	// since. A stored state may lack it.
 	LoadedValues []string `json:",omitzero"`
 
 	checks checks // those of the flags; Services has a list for each
@@ -93,6 +95,9 @@ func (s *state) decode(content []byte) error {
 	stored.Pending = slices.DeleteFunc(stored.Pending, func(c *pendingChange) bool { return c == nil })
 	if stored.Worked == nil {
 		stored.valueHistory = historyOfValues(stored.Values)
+	}
+	if stored.Loaded != "" && stored.LoadedValues == nil && stored.Worked != nil {
+		stored.LoadedValues = []string{valuetable.AnyName}
 	}
 	err := stored.checkServers(s.Tags)
 	if err != nil {

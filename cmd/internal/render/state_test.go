@@ -14,6 +14,7 @@ import (
 
 	"serf/agent/shared/file"
 	"serf/cmd/internal/render/serverlist"
+	"serf/membership/valuetable"
 	"serf/sim/testutil"
 )
 
@@ -160,6 +161,7 @@ func TestStoredHeldValueStaysOutOfTheFile(t *testing.T) {
 	testutil.Require(t, s.save(path))
 	want := readFields(t, dir+"state.json")
 	delete(want, "Values") // they follow from Worked and Pending
+	want["LoadedValues"] = []any{valuetable.AnyName}
 	testutil.WantEqual(t, "the saved state", readFields(t, path), want)
 
 	s.holdStored(time.Now(), defaultTiming)
