@@ -35,5 +35,16 @@ func yieldToPowerCut(o origin, leftAt int64, r *snapshot.Recovered, e *env.Env) 
 	return o
 }
 
+// watchToCompare returns the local watch as it competes with that of a peer.
+//
+// A host leaves an old site, and joins one that is five minutes old. With the date from
+// yieldToPowerCut, its list would seem to precede that site, and would replace the site's own list.
+func (m *Memory) watchToCompare(peer watch) watch {
+	if !m.isCurrent && peer.hasBegun() && m.snapshotAt+watchSlack >= peer.since {
+		m.watch.origin.at = m.snapshotAt // the peer compares with this from now on
+	}
+	return m.watch
+}
+
 // startOfWatch returns the time in a result of newWatchID.
 func startOfWatch(id uint64) time.Time { return time.UnixMilli(int64(id >> 16)) }
