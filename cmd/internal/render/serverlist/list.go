@@ -35,6 +35,8 @@ type List struct {
 	outageAt time.Time
 	// awaited are those of them that have not returned. It is empty while outageAt is zero.
 	awaited []Server
+	// aliveAfter has the last switch of keys after which each server in Last was seen alive.
+	aliveAfter map[string]time.Time
 	// reported has the decisions of the last update, by name.
 	reported map[string]Change
 	// timed are the entries that have a stopwatch.

@@ -66,10 +66,21 @@ func (l *List) removeLockedOutOfLast(now time.Time, v View, status map[string]st
 	if !v.isNearSwitch(now) {
 		return nil
 	}
+	if l.aliveAfter == nil {
+		l.aliveAfter = map[string]time.Time{}
+	}
 	for _, s := range l.Last {
 		m := Member{Name: s.Name, Status: status[s.Name]}
+		if m.isAlive() {
+			l.aliveAfter[s.Name] = v.KeySwitchedAt
+		}
+		if l.Known[s.Name] != nil {
+			continue
+		}
 		isPruned := m.Status == "" && !v.WithoutTags[s.Name]
-		if l.Known[s.Name] == nil && (isPruned || m.Status == "left" || v.isLockingOut(now, m)) {
+		// A trusted host that restarts its agent after the switch has left, too.
+		hasLeftBefore := m.Status == "left" && !l.aliveAfter[s.Name].Equal(v.KeySwitchedAt)
+		if isPruned || hasLeftBefore || v.isLockingOut(now, m) {
 			l.remove(s.Name, reasonLockedOut)
 			removed = append(removed, Change{Server: s, Reason: reasonLockedOut})
 		}

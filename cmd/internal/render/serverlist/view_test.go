@@ -117,3 +117,10 @@ func TestLockOutRemovesALastServerThatHasNoEntry(t *testing.T) {
 		}
 	}
 }
+
+func TestLastServerThatRestartsAfterALockOutStays(t *testing.T) {
+	play(t, &List{Service: "http"}, []step{
+		{view: "a b,untagged c,untagged", want: "a"}, {view: "a,untagged", want: "a"},
+		{view: "switched a,untagged", want: "a"}, {view: "switched a,left,untagged", want: "a"},
+	})
+}
