@@ -365,6 +365,7 @@ var storiesOfHints = []story{
 		s.awaitList("No server knows")
 		list := start(program{rpcTimeout: stageTimeout}, "release", "-rpc-addr="+s.agents["ci"].rpc, "-service=http", "-list")
 		command := s.printed(s.end(s.keep(list), 0))[0]
+		testutil.Want(s.T, "the command names the agent", strings.Contains(command, s.agents["ci"].rpc), true)
 		s.end(s.paste("ci", command+` -identity="`+s.path("ci's key")+`" -drain=1ms -healthy-for=0 v1`), 0)
 		s.wantServing("v1")
 	}},

@@ -43,7 +43,7 @@ func Uncommitted(o releasecmd.Overview) (all []Line) {
 
 // LostVersion returns the line of "serf release -list" for a new server that has no other to learn
 // the wanted version from. It returns none while a server that is alive has not replied.
-func LostVersion(o releasecmd.Overview, service string) []Line {
+func (c Call) LostVersion(o releasecmd.Overview, service string) []Line {
 	mayKnow := func(s wire.ReleaseStatus) bool {
 		hasDeparted := s.State == stateLeft || s.Error == release.DetailFailed
 		return s.Wanted != "" || s.Behind || (!HasReplied(s) && !hasDeparted && !s.NoReleases)
@@ -59,7 +59,7 @@ func LostVersion(o releasecmd.Overview, service string) []Line {
 	if o.LastVersions != "" {
 		last = " (" + o.LastVersions + ")"
 	}
-	command := serf(ReleaseLostVersion, "release").flags(Flag{"service", service})
+	command := c.command(ReleaseLostVersion, "release").flags(Flag{"service", service})
 	alive := slices.DeleteFunc(slices.Clone(o.Servers), func(s wire.ReleaseStatus) bool { return !HasReplied(s) })
 	if len(alive) == 1 && alive[0].State == stateDown {
 		command = command.option("-min-up=0") // the only server needs it, and serves nothing yet

@@ -97,7 +97,7 @@ func TestListSaysWhenNoServerKnowsTheWantedVersion(t *testing.T) {
 		"a release is in progress":   {releasecmd.Overview{Servers: servers{empty}, Running: new(releasecmd.RunningRelease)}, ""},
 	} {
 		got := ""
-		for _, line := range LostVersion(c.overview, "http") {
+		for _, line := range (Call{}).LostVersion(c.overview, "http") {
 			got += line.String()
 		}
 		testutil.Want(t, name, got, c.want)
