@@ -12,6 +12,8 @@ import (
 // Such an update has two effects. It sets some times to the present, such as when a server was last
 // seen; Extend does that later, for all omitted updates together. And it acts on the times that it
 // does not set, when they have reached a certain age; Result.SteadyFor ends at that moment.
+//
+// An update each minute would need neither, but makes an idle command with 5,000 members more costly.
 
 // steadyMax limits Result.SteadyFor. Times from a stored state follow the wall clock, so their ages
 // can jump.
