@@ -14,6 +14,10 @@ type ValueKeeper = values.Keeper
 // any release.
 func (c *Cluster) Values() *valuetable.Replica { return c.values.Replica() }
 
+// TakeValueEffects returns the effects for values since its last call. It is for the packages of
+// this module only, and may change in any release.
+func (c *Cluster) TakeValueEffects() []valuetable.Effect { return c.values.TakeEffects() }
+
 // WithValues calls f as one input. It is for the packages of this module only, and may change in
 // any release.
 func (c *Cluster) WithValues(now time.Time, f func(*ValueKeeper)) error {

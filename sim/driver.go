@@ -16,10 +16,7 @@ import (
 // input.
 func (h *host) drain() {
 	for e := h.cluster.NextEffect(); e != nil; e = h.cluster.NextEffect() {
-		h.world.record.effect(h.world.clock.now, h.index, e)
-		if h.world.Observe != nil {
-			h.world.Observe(h.index, e)
-		}
+		h.observe(e)
 		switch e.Kind {
 		case membership.EffectSwim:
 			h.post(e.Wire)
@@ -48,12 +45,20 @@ func (h *host) drain() {
 	// needs the notices. It precedes endInput, which makes the tracer forget their findings.
 	h.look()
 	if h.world.hasValues {
-		h.noteValues()
+		h.driveValues()
 	}
 	if t := h.world.watch.tracer; t != nil {
 		t.endInput()
 	}
 	h.wakeAt(h.due())
+}
+
+// observe passes an effect to the hash of the run and to World.Observe.
+func (h *host) observe(e *membership.Effect) {
+	h.world.record.effect(h.world.clock.now, h.index, e)
+	if h.world.Observe != nil {
+		h.world.Observe(h.index, e)
+	}
 }
 
 // tally counts an event that the host's application receives, and responds to queries.

@@ -67,6 +67,11 @@ const (
 	SawValues = checker.SawValues
 	// SawSwap: the host and that of Member, which are down, have exchanged their addresses.
 	SawSwap = checker.SawSwap
+	// SawSaved: the host's disk now has Values. They are nil if the disk was wiped.
+	SawSaved = checker.SawSaved
+	// SawResult: the host's application has got the Result of a write. Texts and Values are those
+	// of its SawWrite.
+	SawResult = checker.SawResult
 )
 
 // Known is the state of a member in a failure detector: whether it is There, its Status and its
@@ -99,6 +104,7 @@ type Sight struct {
 	Step                time.Duration
 	Values              *valuetable.Table
 	Texts               map[string]string
+	Result              *valuetable.Result
 	Cause               Cause // the last input before the change
 }
 
@@ -136,6 +142,14 @@ func (s *Sight) String() string {
 		return head + fmt.Sprintf("changes %d values at stamp %d", len(s.Texts), s.Values.Latest())
 	case SawValues:
 		return head + fmt.Sprintf("has %d values up to stamp %d", len(s.Values.Values()), s.Values.Latest())
+	case SawSaved:
+		if s.Values == nil {
+			return head + "loses its saved values"
+		}
+		return head + fmt.Sprintf("saves the values up to stamp %d", s.Values.Latest())
+	case SawResult:
+		return head + fmt.Sprintf("reports the change at stamp %d: saved by %d, confirmed %v",
+			s.Values.Latest(), s.Result.Saved, s.Result.Confirmed)
 	case SawSync:
 		return head + "has joined"
 	case SawClocks:

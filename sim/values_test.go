@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/membership/valuetable"
 	"serf/sim/testutil"
 )
 
@@ -41,7 +42,7 @@ func TestMembersShareTheWorkOfSpreadingAValue(t *testing.T) {
 				streams[i]++
 			}
 		}
-		testutil.Require(t, w.SetValues(0, map[string]string{"db.primary": "10.0.0.6:5432"}))
+		testutil.Require(t, w.GossipValues(0, map[string]string{"db.primary": "10.0.0.6:5432"}))
 		took := awaitValue(t, w, "db.primary", "10.0.0.6:5432")
 		if busiest := slices.Max(streams); took > 8*time.Second || busiest == 0 || busiest > streamsMax {
 			t.Errorf("loss %v: all have the value after %v, and one member had %d streams; want at most 8 s and %d",
@@ -73,6 +74,53 @@ func TestOnlySavedValuesSurviveACrash(t *testing.T) {
 		testutil.Require(t, w.Start(0))
 		testutil.Want(t, name, w.Value(0, "x"), test.want)
 	}
+}
+
+// powerCut switches all hosts off as soon as a write has its result.
+type powerCut struct {
+	world  *World
+	result *valuetable.Result
+}
+
+func (*powerCut) Name() string { return "power-cut" }
+
+func (c *powerCut) See(s *Sight) error {
+	if s.Kind == SawResult {
+		c.result = s.Result
+		c.world.At(0, func() {
+			for i := range c.world.Hosts() {
+				c.world.PowerOff(i, time.Second)
+			}
+		})
+	}
+	return nil
+}
+
+// The writer also loses its disk.
+func TestConfirmedValueSurvivesAPowerCut(t *testing.T) {
+	const hosts = 4
+	w := newWorld(t, Options{Seed: 1, Hosts: hosts, Network: lan, Snapshots: true})
+	cut := &powerCut{world: w}
+	w.Check(cut)
+	boot := func() {
+		for i := range hosts {
+			testutil.Require(t, w.Start(i))
+			if i > 0 {
+				testutil.Require(t, w.Join(i, 0))
+			}
+		}
+		w.Run(10 * time.Second)
+	}
+	boot()
+	testutil.Require(t, w.SetValues(0, map[string]string{"x": "on"}))
+	w.Run(time.Minute)
+	testutil.WantEqual(t, "the result", cut.result, &valuetable.Result{
+		Members: hosts, Saved: hosts, Confirmed: true,
+		Unreached: []string{}, Unsupported: []string{},
+	})
+	w.Wipe(0)
+	boot()
+	awaitValue(t, w, "x", "on")
 }
 
 func TestFirstValuesOfBothSidesOfASplitMerge(t *testing.T) {

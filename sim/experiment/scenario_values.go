@@ -47,7 +47,7 @@ func runValues(ctx context.Context, p Params) (*Report, error) {
 		reached = awaitArrivals(w)
 		writer = first(w, round*7, func(i int) bool {
 			writer = i
-			return w.SetValues(i, map[string]string{name: text}) == nil
+			return w.GossipValues(i, map[string]string{name: text}) == nil
 		})
 		if !p.run(ctx, w, valuesPause, fmt.Sprintf("change %d of %d", round+1, rounds)) {
 			r.Partial = fmt.Sprintf("after %d of %d changes", round, rounds)

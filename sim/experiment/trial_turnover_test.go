@@ -48,13 +48,17 @@ func (c *tally) See(s *sim.Sight) error {
 		if s.Values.Floor > 0 {
 			c.seen["write with a floor"]++
 		}
+	case sim.SawResult:
+		if s.Result.Confirmed {
+			c.seen["confirmed write"]++
+		}
 	}
 	return nil
 }
 
 func TestTrialsRestartHostsAndWriteValues(t *testing.T) {
 	seen := make(map[string]int)
-	const situations = 9
+	const situations = 10
 	for seed := uint64(1); seed < 200 && len(seen) < situations; seed++ {
 		trial := DrawTrial(seed, 4)
 		if !trial.turnover || !trial.hardships.values {

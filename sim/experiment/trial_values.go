@@ -17,6 +17,9 @@ const (
 	valueNames = 4
 	// rivalWithin is the maximum time between two changes that are meant to be concurrent.
 	rivalWithin = 20 * time.Millisecond
+	// One change in gossipedOneIn spreads only by gossip. A trial is too small for members that a
+	// writer does not ask, and a host with silent peers makes no other change.
+	gossipedOneIn = 3
 )
 
 // valueLoad changes shared values on random hosts.
@@ -68,5 +71,9 @@ func (l *valueLoad) write(kind int, name string) {
 			texts[fmt.Sprint("unused-", k)] = ""
 		}
 	}
-	_ = l.world.SetValues(host, texts) // fails if the host is frozen
+	set := l.world.SetValues
+	if l.writes%gossipedOneIn == 0 {
+		set = l.world.GossipValues
+	}
+	_ = set(host, texts) // fails if the host is frozen
 }

@@ -30,13 +30,11 @@ func NewValues(ctx context.Context, cfg Config) *Values {
 // Record adds e to the agent's events.
 func (v *Values) Record(e eventbus.Event) { v.cfg.Publish(e) }
 
-// HoldMax returns how long a reply may be delayed before the peer could give up its stream.
-func (v *Values) HoldMax() time.Duration { return v.cfg.Link.StreamTimeout() / 2 }
-
 // IsRunning reports whether m acks a ping over a stream.
 func (v *Values) IsRunning(ctx context.Context, m *eventbus.Member) bool {
 	ping := swim.AppendPing(nil, &swim.Ping{Node: []byte(m.Name)})
-	r := v.cfg.Link.Dial(ctx, link.Dial{To: m.Addr, Body: ping, WantReply: true, Deadline: time.Now().Add(v.HoldMax())})
+	deadline := time.Now().Add(v.cfg.Link.StreamTimeout() / 2)
+	r := v.cfg.Link.Dial(ctx, link.Dial{To: m.Addr, Body: ping, WantReply: true, Deadline: deadline})
 	_, err := swim.DecodeAck(r.Body)
 	return r.Err == nil && err == nil
 }

@@ -3,7 +3,6 @@ package values
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -193,10 +192,13 @@ func (d *disk) block(cause error) {
 	d.log.Printf(journal.Err, component, "Cannot save the values: %v", d.blocked)
 }
 
-// save starts to write the latest table. After an error, the writer tries again.
-func (d *disk) save() {
-	if d == nil || d.blocked != nil {
-		return
+func (d *disk) canSave() bool { return d != nil && d.blocked == nil }
+
+// save starts to write the latest table, and returns nil if that is not possible. After an error,
+// the writer tries again.
+func (d *disk) save() *file.Write {
+	if !d.canSave() {
+		return nil
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -204,6 +206,7 @@ func (d *disk) save() {
 		d.began = time.Now()
 	}
 	d.last = d.writer.Update()
+	return d.last
 }
 
 // isWriting reports whether a write of save has not ended. The caller holds d.mu.
@@ -227,26 +230,6 @@ func (d *disk) noteResult(err error) {
 		d.log.PrintfLimited("values file", journal.Err, component,
 			"Cannot save the values: %v", err)
 	}
-}
-
-// await reports whether the table of the last save is on the disk within the timeout.
-func (d *disk) await(ctx context.Context, timeout time.Duration) bool {
-	if d == nil || d.blocked != nil {
-		return false
-	}
-	d.mu.Lock()
-	w := d.last
-	d.mu.Unlock()
-	if w == nil {
-		return true // the table is that of the file
-	}
-	select {
-	case <-w.Done():
-		return w.Err() == nil
-	case <-ctx.Done():
-	case <-time.After(timeout):
-	}
-	return false
 }
 
 // trouble returns why the file lacks the latest table, or nil.

@@ -8,30 +8,30 @@ import (
 
 // rounds lets the callers that arrive during a round share the next one. Sixty concurrent writes
 // would otherwise use up the streams, or each wait for the same silent member.
-type rounds[T any] struct {
+type rounds struct {
 	mu   sync.Mutex
-	last *round[T] // the latest round, in any state; nil before the first
-	next *round[T] // last while that has not begun, otherwise nil
+	last *round // the latest round, in any state; nil before the first
+	next *round // last while that has not begun, otherwise nil
 }
 
-type round[T any] struct {
+type round struct {
 	done   chan struct{}
-	result T // valid once done is closed
+	result error // valid once done is closed
 }
 
 // join returns a round that begins later. It runs the f of its first caller.
-func (rs *rounds[T]) join(f func() T) *round[T] {
+func (rs *rounds) join(f func() error) *round {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if rs.next == nil {
-		rs.next = &round[T]{done: make(chan struct{})}
+		rs.next = &round{done: make(chan struct{})}
 		go rs.run(rs.next, rs.last, f)
 		rs.last = rs.next
 	}
 	return rs.next
 }
 
-func (rs *rounds[T]) run(r, earlier *round[T], f func() T) {
+func (rs *rounds) run(r, earlier *round, f func() error) {
 	defer close(r.done)
 	if earlier != nil {
 		<-earlier.done

@@ -1,5 +1,9 @@
-// Package values spreads the values that all members share. It holds the local replica and the
-// fetches in progress. Package valuetable has the rules for merging.
+// Package values writes and spreads the values that all members share. It holds the local replica
+// and the exchanges in progress. Package valuetable has the rules for merging.
+//
+// Start with Keeper.Refresh and Keeper.Write, the two steps of a write, and with Keeper.OnRequest,
+// which serves other members. The driver carries their messages, which Keeper.TakeEffects returns.
+// It also saves each new table, and reports that to Keeper.OnSave.
 //
 // Values travel like large events. A member whose table has changed gossips an offer with its sum,
 // and a member that differs fetches the difference and offers in turn. The same sum is in digests,
@@ -45,7 +49,7 @@ type Keeper struct {
 	gossip   *spread.Sender
 	newQuery func() eventbus.QueryMessage
 
-	isOff bool // see Disable
+	isOn bool // see Enable
 	// replica is never modified, because callers keep the pointer and compare it. Each change goes
 	// through replace, which stores a new copy.
 	replica *valuetable.Replica
@@ -65,6 +69,16 @@ type Keeper struct {
 	// was worth a fetch.
 	newest     uint64
 	differedAt int64
+
+	disk      disk
+	exchanges []*exchange // of all rounds in progress
+	// isConfirming is true from the start of a confirmation until its EffectDone. nextConfirmation
+	// is nil unless a write has arrived during that time.
+	isConfirming     bool
+	nextConfirmation *round
+
+	lastID  valuetable.ID
+	effects []valuetable.Effect // that the driver has not taken yet
 }
 
 // fetch is an exchange with one peer.
@@ -88,8 +102,45 @@ func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, goss
 	}
 }
 
-// Disable makes the member ignore offers and requests, like one of HashiCorp Serf.
-func (k *Keeper) Disable() { k.isOff = true }
+// Enable makes the member share values, starting with the table in the driver's file. Without it,
+// the member ignores offers like one of HashiCorp Serf. If canSave is true, the driver must save
+// each later version of the replica, or a successor, and call OnSave.
+func (k *Keeper) Enable(now time.Time, file valuetable.Table, canSave bool) {
+	k.isOn = true
+	k.disk.canSave = canSave
+	k.replica = new(k.replica.With(file)) // version 0, which counts as saved
+	if k.replica.Sum != 0 {
+		k.replace(*k.replica)
+		k.offer(now)
+	}
+}
+
+// OnSave notes that the driver has written a version of the replica to its file, or has failed to.
+func (k *Keeper) OnSave(now time.Time, version uint64, isSaved bool) {
+	k.disk.noteSave(version, isSaved)
+	k.disk.endWaits(now, k.env.At(now))
+}
+
+// awaitDisk calls done when the present table is saved, its save has failed, or the timeout has
+// passed.
+func (k *Keeper) awaitDisk(now time.Time, timeout time.Duration,
+	done func(now time.Time, isSaved bool)) {
+	k.disk.await(now, diskWait{k.replica.Version, k.env.At(now) + int64(timeout), done})
+}
+
+// TakeEffects returns the effects since its last call.
+func (k *Keeper) TakeEffects() []valuetable.Effect {
+	effects := k.effects
+	k.effects = nil
+	return effects
+}
+
+func (k *Keeper) emit(e valuetable.Effect) { k.effects = append(k.effects, e) }
+
+func (k *Keeper) newID() valuetable.ID {
+	k.lastID++
+	return k.lastID
+}
 
 // Replica returns the local replica. It is the same pointer until something changes.
 func (k *Keeper) Replica() *valuetable.Replica { return k.replica }
@@ -112,6 +163,10 @@ func (k *Keeper) setPushed(now time.Time, r valuetable.Replica) {
 func (k *Keeper) replace(r valuetable.Replica) (isNew bool) {
 	r = r.Settled()
 	isNew = r.Sum != k.replica.Sum
+	r.Version = k.replica.Version
+	if isNew {
+		r.Version++
+	}
 	k.replica = &r
 	k.env.MarkChanged()
 	return isNew
@@ -135,25 +190,6 @@ func (k *Keeper) SetKeys(now time.Time, keys [][]byte) {
 // SwitchKeys is SetKeys for a lock-out: see valuetable.Replica.Switched.
 func (k *Keeper) SwitchKeys(now time.Time, keys [][]byte) {
 	k.Set(now, k.replica.Switched(valuetable.NewOrigin(keys)))
-}
-
-// Write is valuetable.Replica.Write for the local replica.
-func (k *Keeper) Write(now time.Time, texts map[string]string, user string) error {
-	r, err := k.replica.Write(texts, k.env.Name(), user, now)
-	if err == nil {
-		k.Set(now, r)
-	}
-	return err
-}
-
-// WriteForPush is Write for a caller that sends the change to each member itself. The offer follows
-// later, for the members that the caller has not reached.
-func (k *Keeper) WriteForPush(now time.Time, texts map[string]string, user string) error {
-	r, err := k.replica.Write(texts, k.env.Name(), user, now)
-	if err == nil {
-		k.setPushed(now, r)
-	}
-	return err
 }
 
 // AppendOffer appends the offer of the local table, unless that is empty.
@@ -201,7 +237,7 @@ func (k *Keeper) knowsLaterTable(now time.Time) bool {
 // table is offered afterwards.
 func (k *Keeper) isWorthFetching(m wire.JoinIntent) bool {
 	differs := m.ValueSum != 0 && m.ValueSum != k.replica.Sum
-	if k.isOff || !differs || m.Node == k.env.Name() {
+	if !k.isOn || !differs || m.Node == k.env.Name() {
 		return false
 	}
 	return m.ValueStamp == 0 || m.ValueStamp >= k.latest()
@@ -213,7 +249,7 @@ func (k *Keeper) Deadline() int64 {
 	if i := slices.IndexFunc(k.fetches, fetch.isUnsent); i >= 0 {
 		return k.fetches[i].at
 	}
-	return min(k.nextStart(), k.offerAt)
+	return min(k.nextStart(), k.offerAt, k.exchangesDeadline(), k.disk.deadline())
 }
 
 // nextStart returns when the wanted table is fetched. A running fetch usually brings it, too.
@@ -230,9 +266,11 @@ func (k *Keeper) nextStart() int64 {
 	return k.retryAt
 }
 
-// Fire sends the offer and the requests that are due.
+// Fire ends the waits that have timed out, and sends the offer and the requests that are due.
 func (k *Keeper) Fire(now time.Time) {
 	at := k.env.At(now)
+	k.expireExchanges(now)
+	k.disk.endWaits(now, at)
 	if k.offerAt <= at {
 		k.offer(now)
 	}
@@ -280,7 +318,7 @@ func (k *Keeper) OnExchange(now time.Time, e *swim.Event) bool {
 	reply, err := valuetable.DecodeMessage(e.Payload)
 	hasReply := e.Err == nil && err == nil
 	if hasReply {
-		if next := k.OnReply(now, f.request, &reply); next != nil {
+		if next := k.onReply(now, f.request, &reply); next != nil {
 			// The fetch continues, and Fire sends this request.
 			f.request = next
 			f.exchange = 0
@@ -335,37 +373,32 @@ func (k *Keeper) IsFetching() bool {
 	return k.replica.Sum == 0 && k.failed == 0 && (len(k.fetches) > 0 || k.wanted.ValueSum != 0)
 }
 
-// OnReply is valuetable.Replica.OnReply for the local replica.
-func (k *Keeper) OnReply(now time.Time, q, reply *valuetable.Message) *valuetable.Message {
+// onReply is valuetable.Replica.OnReply for the local replica.
+func (k *Keeper) onReply(now time.Time, q, reply *valuetable.Message) *valuetable.Message {
 	r, next := k.replica.OnReply(q, reply)
 	k.Set(now, r)
 	return next
 }
 
-// OnRequest is valuetable.Replica.OnRequest for the local replica. It returns nil for a request to
-// another member.
-func (k *Keeper) OnRequest(now time.Time, q *valuetable.Message) *valuetable.Message {
+// OnRequest merges the request of a fetch or a round. An EffectReply with the returned ID follows,
+// unless the request is for another member. The driver limits the number of concurrent requests.
+func (k *Keeper) OnRequest(now time.Time, q *valuetable.Message) (_ valuetable.ID, ok bool) {
 	if string(q.To) != k.env.Name() {
-		return nil
+		return 0, false
 	}
 	r, reply := k.replica.OnRequest(q)
 	k.setPushed(now, r)
-	return &reply
-}
-
-// OnStream returns the reply to the message of a stream, or nil if it is not a request for values.
-func (k *Keeper) OnStream(now time.Time, b []byte) []byte {
-	m, err := eventbus.DecodeQuery(b)
-	if k.isOff || err != nil || string(m.Name) != valuetable.QueryName {
-		return nil
+	e := valuetable.Effect{
+		Kind: valuetable.EffectReply, ID: k.newID(), Message: &reply, Table: k.replica.Table,
 	}
-	q, err := valuetable.DecodeMessage(m.Payload)
-	if err != nil {
-		k.env.Reject(err)
-		return nil
+	if hasEntries := q.Table != nil || q.Changes != nil; !hasEntries {
+		k.emit(e)
+		return e.ID, true
 	}
-	if reply := k.OnRequest(now, &q); reply != nil {
-		return valuetable.Encode(reply)
-	}
-	return nil
+	// The reply must leave before the peer gives up its stream.
+	k.awaitDisk(now, min(saveTimeout, k.cfg.StreamTimeout/2), func(_ time.Time, isSaved bool) {
+		reply.IsSaved = isSaved
+		k.emit(e)
+	})
+	return e.ID, true
 }

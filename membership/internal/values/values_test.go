@@ -8,6 +8,7 @@ import (
 	"serf/eventbus"
 	"serf/membership/internal/parttest"
 	"serf/membership/internal/wire"
+	"serf/membership/valuetable"
 	"serf/sim/testutil"
 	"serf/swim"
 )
@@ -26,6 +27,7 @@ func TestFetchesWithoutAUsableReplyMakeTheTableStale(t *testing.T) {
 		p := parttest.New(2)
 		newQuery := func() eventbus.QueryMessage { return eventbus.QueryMessage{} }
 		k := New(&p.Settings, &p.Env, &p.Node, &p.Table, &p.Gossip, newQuery)
+		k.Enable(p.Now, valuetable.Table{}, false)
 		for range retriesMax + 1 {
 			p.Now = p.Now.Add(time.Minute)
 			k.OnOffer(p.Now, wire.JoinIntent{Node: "m1", ValueSum: 1})

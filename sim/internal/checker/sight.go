@@ -39,6 +39,8 @@ const (
 	SawWrite
 	SawValues
 	SawSwap
+	SawSaved
+	SawResult
 )
 
 // Sight is what a checker needs to know of a sim.Sight.
@@ -65,6 +67,7 @@ type Sight struct {
 	Step          time.Duration
 	Values        *valuetable.Table // immutable
 	Texts         map[string]string
+	Result        *valuetable.Result
 	Message       fmt.Stringer // names the message that caused the change; nil for other inputs
 }
 
