@@ -16,10 +16,12 @@ import (
 //   - A member has only texts that were written, and has all names of a change or none.
 //   - A member replaces what it has, or has read from its disk, only with a later write. In
 //     particular, it never revives a deleted value.
+//   - A confirmed write survives a power cut of all hosts at the moment of its result: a disk has
+//     it or a later one. At least as many disks do as the result says.
 //   - Settled: all members have the same table.
 //
-// A confirmed write is on a disk. By the last two rules, all members have it or a later one as soon
-// as that host runs again.
+// By the last three rules, all members have a confirmed write or a later one as soon as a host with
+// such a disk runs again.
 //
 // Both exceptions need a floor, which replaces the oldest deletions after valuetable.DeletedMax:
 //
@@ -28,6 +30,10 @@ import (
 //     checked then.
 type valuesKept struct {
 	tables map[int]*valuetable.Table // by host, for the present run
+	// disks has the table on the disk of each host, and wiped those of its earlier disks. A writer
+	// cannot know that a disk was wiped after its host has replied.
+	disks  map[int]*valuetable.Table
+	wiped  map[int][]*valuetable.Table
 	writes map[written]*change
 	floors []*valuetable.Table // of writers that have just raised the floor
 	begun  int                 // writes to an empty table
@@ -79,6 +85,8 @@ type change struct{ parts []written }
 func newValuesKept() *valuesKept {
 	return &valuesKept{
 		tables: make(map[int]*valuetable.Table),
+		disks:  make(map[int]*valuetable.Table),
+		wiped:  make(map[int][]*valuetable.Table),
 		writes: make(map[written]*change),
 		texts:  make(map[[2]string]bool),
 	}
@@ -98,6 +106,13 @@ func (c *valuesKept) See(s *Sight) error {
 		if err := c.checkStep(was, s.Values); err != nil {
 			return fmt.Errorf("n%05d %w", s.Host, err)
 		}
+	case SawSaved:
+		if was := c.disks[s.Host]; s.Values == nil && was != nil {
+			c.wiped[s.Host] = append(c.wiped[s.Host], was)
+		}
+		c.disks[s.Host] = s.Values
+	case SawResult:
+		return c.checkResult(s)
 	}
 	return nil
 }
@@ -132,18 +147,52 @@ func (c *valuesKept) noteWrite(s *Sight) error {
 	return nil
 }
 
+// checkResult returns an error unless the disks have what the result of a write promises.
+func (c *valuesKept) checkResult(s *Sight) error {
+	if c.stampsMayChange() {
+		return nil
+	}
+	hasChange := func(t *valuetable.Table) bool {
+		if t == nil {
+			return false
+		}
+		for name := range s.Texts { //order-free: any missing name will do
+			if !c.hasOrReplaced(t, written{name, revisionOf(s.Values, name)}) {
+				return false
+			}
+		}
+		return true
+	}
+	disks := 0
+	for host, t := range c.disks { //order-free: counts
+		if hasChange(t) || slices.ContainsFunc(c.wiped[host], hasChange) {
+			disks++
+		}
+	}
+	switch stamp := s.Values.Latest(); {
+	case s.Result.Confirmed && disks == 0:
+		return fmt.Errorf("n%05d has confirmed a change that a power cut would lose (stamp %d)",
+			s.Host, stamp)
+	case disks < s.Result.Saved:
+		return fmt.Errorf("n%05d reports a change on %d disks, "+
+			"but a power cut would leave it on %d (stamp %d)", s.Host, s.Result.Saved, disks, stamp)
+	}
+	return nil
+}
+
+func (c *valuesKept) stampsMayChange() bool { return c.begun > 1 && len(c.floors) > 0 }
+
 // checkStep returns an error unless a member may go from one table to the other.
 func (c *valuesKept) checkStep(was, is *valuetable.Table) error {
 	names := slices.Collect(maps.Keys(was.Entries))
 	names = slices.AppendSeq(names, maps.Keys(is.Entries))
 	slices.Sort(names)
-	stampsMayChange := c.begun > 1 && len(c.floors) > 0
 	for _, name := range slices.Compact(names) {
 		old, now := revisionOf(was, name), revisionOf(is, name)
 		if now.by != "" && !c.texts[[2]string{name, now.text}] {
 			return fmt.Errorf("has %v for %s, which was never written", now, name)
 		}
-		if old == now || stampsMayChange {
+		if old == now || c.stampsMayChange() {
 			continue
 		}
 		if !c.hasOrReplaced(is, written{name, old}) {

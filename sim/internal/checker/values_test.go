@@ -68,6 +68,40 @@ func TestValuesAreOnlyReplacedByLaterWrites(t *testing.T) {
 	}
 }
 
+// Each case follows a write of x=2 and y=2 on host 0.
+func TestResultMustNotPromiseMoreThanTheDisksHave(t *testing.T) {
+	saves := func(host int, e entries) Sight {
+		return Sight{Kind: SawSaved, Host: host, Values: &valuetable.Table{Entries: e}}
+	}
+	change, earlier := entries{"x": set("2", 20), "y": set("2", 20)}, entries{"x": set("1", 10)}
+	half, later := entries{"x": set("2", 20)}, entries{"x": set("3", 30), "y": set("2", 20)}
+	wipe := Sight{Kind: SawSaved, Host: 1}
+	one := valuetable.Result{Saved: 1, Confirmed: true}
+	two := valuetable.Result{Saved: 2, Confirmed: true}
+	for name, test := range map[string]struct {
+		disks  []Sight
+		result valuetable.Result
+		want   string
+	}{
+		"not confirmed":    {nil, valuetable.Result{}, ""},
+		"no disk":          {nil, valuetable.Result{Confirmed: true}, "would lose"},
+		"earlier table":    {[]Sight{saves(0, earlier)}, one, "would lose"},
+		"half of a change": {[]Sight{saves(0, half)}, one, "would lose"},
+		"two disks":        {[]Sight{saves(0, change), saves(1, later)}, two, ""},
+		"one of two disks": {[]Sight{saves(0, change), saves(0, later), saves(1, earlier)}, two, "leave it on 1"},
+		"wiped afterwards": {[]Sight{saves(0, change), saves(1, change), wipe, saves(1, earlier)}, two, ""},
+	} {
+		c := newValuesKept()
+		sights := writes(0, map[string]string{"x": "2", "y": "2"}, 0, change)
+		for _, s := range append(sights, test.disks...) {
+			wantError(t, name, c.See(&s), "")
+		}
+		result := sights[0]
+		result.Kind, result.Result = SawResult, &test.result
+		wantError(t, name, c.See(&result), test.want)
+	}
+}
+
 // wantError checks that err contains a text, or is nil if that is empty.
 func wantError(t *testing.T, what string, err error, want string) {
 	t.Helper()
