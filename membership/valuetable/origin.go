@@ -24,8 +24,8 @@ func NewOrigin(keys [][]byte) (o Origin) {
 	return o.union(nil)
 }
 
-// isApart reports whether the origins share no key. An empty one, as that of a new host or of the
-// last release, is apart from none.
+// isApart reports whether the origins share no key. An empty one, as that of a new host or of a
+// file without the field "origin", is apart from none.
 func (o Origin) isApart(other Origin) bool {
 	isShared := func(hash uint32) bool {
 		_, found := slices.BinarySearch(other, hash)

@@ -143,13 +143,13 @@ func (t Table) without(entries map[string]Entry) Table {
 func (r Replica) OnRequest(q *Message) (Replica, Message) {
 	r = r.merge(q, nil)
 	reply := r.Request("", NoEntries)
-	// The first case that applies decides. A request with After has Changes, too, and its sender
-	// concludes that this member lacks each of these names unless the reply has it: see merge.
+	// A request with After has Changes, too, and its sender concludes that this member lacks each
+	// of these names unless the reply has it: see merge.
 	switch {
 	case r.Sum == q.TableSum():
 		// The peer lacks nothing.
 	case q.Table != nil, q.Latest == 0:
-		// Differences have not helped, or the peer is new, or it runs the last release.
+		// Differences have not helped, or the peer is new.
 		reply.Table = new(r.Table)
 	case q.After != 0:
 		reply.Changes = r.Table.since(q.After)

@@ -149,8 +149,8 @@ func TestTableFromBeforeALockOutYields(t *testing.T) {
 	}
 }
 
-// The last release passes entries on without their history, and tables without their origin.
-func TestLastReleaseErasesNoHistory(t *testing.T) {
+// A file can have entries without their history, and a table without its origin.
+func TestFileWithoutHistoryErasesNoHistory(t *testing.T) {
 	rich, _ := Table{Origin: originOf("k")}.Write(map[string]string{"db": "x"}, "a", "root", time.Unix(5, 0))
 	e := rich.Entries["db"]
 	poor := Table{Entries: map[string]Entry{"db": {Text: e.Text, Stamp: e.Stamp, By: e.By}}}
