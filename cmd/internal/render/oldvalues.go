@@ -111,7 +111,8 @@ func (r *reloader) reloadOldValues(ctx context.Context, old *content, failure er
 		r.justLoaded = old
 	}
 	// If the command fails only for the new values, a slow program need not finish its load.
-	isAccepted := e == effectLate && isLate(err) && !isLate(failure)
+	// A wait that the exit has ended shows nothing.
+	isAccepted := e == effectLate && isLate(err) && !isLate(failure) && ctx.Err() == nil
 	if e != effectLoaded && !isAccepted {
 		return false, nil
 	}
