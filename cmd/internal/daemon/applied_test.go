@@ -239,7 +239,7 @@ func TestMaintenanceDoesNotHideAHeldValue(t *testing.T) {
 func TestRenderThatWaitsForAnotherValueIsNamed(t *testing.T) {
 	for template, want := range map[string]string{
 		`{{value "new"}}{{value "host"}}`:               "host",
-		`{{value "new"}}{{value (printf "%s" "host")}}`: "a value",
+		`{{value "new"}}{{value (printf "%s" "host")}}`: "host", // the loaded template has that name
 	} {
 		withValueSite(t, func(s *valueSite) {
 			h := s.hosts[1]
