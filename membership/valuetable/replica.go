@@ -17,7 +17,7 @@ const NoEntries = -1
 type Replica struct {
 	Table Table
 	Sum   uint64 // Table.Sum(); change Table only through With, which keeps the two in step
-	// Version counts the changes of Table since the member has read its file.
+	// Version counts the changes that need a save since the member has read its file.
 	Version uint64
 	// IsCurrent reports that the table has been compared with the cluster. A host that starts alone
 	// with an old disk uses its table, but a new host must not take that for the cluster's.

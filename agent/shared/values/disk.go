@@ -56,9 +56,14 @@ type disk struct {
 	err   error       // of the last write that has ended
 }
 
-func newDisk(path, node string, log *journal.Journal, table func() valuetable.Table) *disk {
+func newDisk(path, node string, log *journal.Journal, table func() valuetable.Table,
+	onRepair func()) *disk {
 	d := &disk{node: validName(node), log: log}
-	d.writer = file.Writer{Path: path, Failed: d.noteResult, Repaired: func() { d.noteResult(nil) }}
+	d.writer = file.Writer{Path: path, Failed: d.noteResult}
+	d.writer.Repaired = func() {
+		d.noteResult(nil)
+		go onRepair() // the next write waits for this function
+	}
 	d.writer.Content = func() []byte {
 		d.mu.Lock()
 		d.began = time.Now()

@@ -165,3 +165,10 @@ func (s *Store) reportSave(w *file.Write) {
 		delete(s.driver.saves, w)
 	})
 }
+
+// reportRepair is called when the writer has succeeded after an error. The version of its own retry
+// is not known, so the table is saved again. An import that changes nothing needs that result.
+func (s *Store) reportRepair() {
+	// If the agent has stopped, nothing waits for the result.
+	_ = s.cfg.InLoop(func(_ time.Time, k *membership.ValueKeeper) { s.save(k.Replica().Version) })
+}

@@ -350,7 +350,16 @@ func TestFailingDiskIsReportedAndRetried(t *testing.T) {
 		s.Pass(2 * time.Second)
 		testutil.Require(s.t, s.hosts[1].Status().SaveErr)
 		testutil.Want(s.t, "saved", strings.Contains(s.read(1), `"on"`), true)
+		s.wantResult(s.importAgain("on"), 2, 2, true)
 	})
+}
+
+// importAgain imports the text that x already has on host 0.
+func (s *site) importAgain(text string) valuetable.Result {
+	s.t.Helper()
+	r, err := s.hosts[0].Import(s.t.Context(), map[string]string{"x": text}, "")
+	testutil.Require(s.t, err)
+	return r
 }
 
 func TestHungDiskBlocksNeitherReadsNorAStop(t *testing.T) {
@@ -456,6 +465,7 @@ func TestRenamedHostKeepsItsValues(t *testing.T) {
 			s.start(0, func(c *agent.Config) { c.Cluster.Swim.Name = "renamed" })
 			s.Pass(time.Minute)
 			s.want("on")
+			s.wantResult(s.importAgain("on"), 1, 1, true)
 		}
 	})
 }

@@ -115,6 +115,14 @@ func (k *Keeper) Enable(now time.Time, file valuetable.Table, canSave bool) {
 	}
 }
 
+// MarkUnsaved notes that the driver's file must be replaced although it has the table. The driver
+// must save the new version.
+func (k *Keeper) MarkUnsaved() {
+	r := *k.replica
+	r.Version++
+	k.replica = &r
+}
+
 // OnSave notes that the driver has written a version of the replica to its file, or has failed to.
 func (k *Keeper) OnSave(now time.Time, version uint64, isSaved bool) {
 	k.disk.noteSave(version, isSaved)

@@ -114,6 +114,18 @@ func TestWritesDuringAConfirmationShareTheNext(t *testing.T) {
 	testutil.Want(t, "the second is confirmed", d.ended[second].Outcome.Result.Confirmed, false)
 }
 
+// The file of a renamed host has the table, but the next start would ignore it.
+func TestWriteThatChangesNothingWaitsForAnUnsavedFile(t *testing.T) {
+	for _, isSaved := range []bool{false, true} {
+		d := newDriver(1)
+		d.MarkUnsaved()
+		id, err := d.Write(d.now, nil, "")
+		testutil.Require(t, err)
+		d.save(d.Replica().Version, isSaved)
+		testutil.Want(t, "confirmed", d.ended[id].Outcome.Result.Confirmed, isSaved)
+	}
+}
+
 func TestLargeClusterIsAskedUntilTwoHaveSaved(t *testing.T) {
 	const peers = deliveredMax + 100
 	for isSaved, unasked := range map[bool]int{true: 100, false: 0} {
