@@ -483,7 +483,7 @@ func TestSlowReceiverDoesNotSetTheRateOfPublish(t *testing.T) {
 			if later, _, _ := w.of[2].got(); len(later) > len(calls) {
 				t.Errorf("%+v: the slow member still gets old updates", c)
 			}
-			if _, _, log := w.of[0].got(); !strings.Contains(log, "unreachable: n2\"") {
+			if _, _, log := w.of[0].got(); !strings.Contains(log, "do not respond: n2\"") {
 				t.Errorf("%+v: the sender does not name the slow member: %s", c, log)
 			}
 		})
