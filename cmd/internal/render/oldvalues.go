@@ -111,8 +111,10 @@ func (r *reloader) reloadOldValues(ctx context.Context, old *content, failure er
 		r.justLoaded = old
 	}
 	// If the command fails only for the new values, a slow program need not finish its load.
-	// A wait that the exit has ended shows nothing.
-	isAccepted := e == effectLate && isLate(err) && !isLate(failure) && ctx.Err() == nil
+	isAccepted := e == effectLate && isLate(err) && !isLate(failure)
+	if ctx.Err() != nil && r.file.knownCause() == causeText {
+		isAccepted = false // the exit has ended the wait, and old has a rejected template
+	}
 	if e != effectLoaded && !isAccepted {
 		return false, nil
 	}
