@@ -237,9 +237,9 @@ func TestMaintenanceDoesNotHideAHeldValue(t *testing.T) {
 }
 
 func TestRenderThatWaitsForAnotherValueIsNamed(t *testing.T) {
-	for template, want := range map[string]string{
-		`{{value "new"}}{{value "host"}}`:               "host",
-		`{{value "new"}}{{value (printf "%s" "host")}}`: "host", // the loaded template has that name
+	for template, isComputed := range map[string]bool{
+		`{{value "new"}}{{value "host"}}`:               false,
+		`{{value "new"}}{{value (printf "%s" "host")}}`: true,
 	} {
 		withValueSite(t, func(s *valueSite) {
 			h := s.hosts[1]
@@ -248,7 +248,12 @@ func TestRenderThatWaitsForAnotherValueIsNamed(t *testing.T) {
 			h.startRender()
 			s.Pass(5 * time.Second)
 			s.wantOutcome(s.set("host=db2"), false, "Applied by: n2, n3",
-				"Not applied by n1: "+want+" in FILE: the template fails, or waits for a server or value")
+				"Not applied by n1: host in FILE: the template fails, or waits for a server or value")
+			if isComputed {
+				s.wantOutcome(s.set("other=1"), false,
+					"Not applied by n1: a value in FILE: the template fails, or waits for a server or value",
+					"No member is known to use: other")
+			}
 		})
 	}
 }

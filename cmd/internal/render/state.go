@@ -47,6 +47,9 @@ type state struct {
 	checks checks // those of the flags; Services has a list for each
 }
 
+// unknownValues replaces the LoadedValues that a stored state lacks.
+var unknownValues = []string{valuetable.AnyName}
+
 func newState(c checks, tags map[string]string) *state {
 	s := new(state)
 	s.applyFlags(c, tags)
@@ -97,7 +100,7 @@ func (s *state) decode(content []byte) error {
 		stored.valueHistory = historyOfValues(stored.Values)
 	}
 	if stored.Loaded != "" && stored.LoadedValues == nil && stored.Worked != nil {
-		stored.LoadedValues = []string{valuetable.AnyName}
+		stored.LoadedValues = slices.Clone(unknownValues)
 	}
 	err := stored.checkServers(s.Tags)
 	if err != nil {

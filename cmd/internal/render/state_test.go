@@ -174,3 +174,20 @@ func TestStoredHeldValueStaysOutOfTheFile(t *testing.T) {
 	testutil.Require(t, err)
 	wantFile(t, dir+"out", string(p.text))
 }
+
+func TestStoredStateGetsTheValuesOfItsUnchangedTemplate(t *testing.T) {
+	for edit, want := range map[string]string{"": "upload", "# edited": valuetable.AnyName} {
+		s := newSite(t)
+		template, err := os.ReadFile("testdata/held/template")
+		testutil.Require(t, err)
+		stored, err := os.ReadFile("testdata/held/state.json")
+		testutil.Require(t, err)
+		testutil.WriteFile(t, s.options.Template, string(template)+edit)
+		testutil.WriteFile(t, statePath(s.options.Out), string(stored))
+		r, err := newRenderer(t.Context(), s.options, s.timing, printLines(&s.log))
+		testutil.Require(t, err)
+		k := newKeeper(s.options, s.timing, r, reading{})
+		k.load()
+		testutil.Want(t, "has "+want, slices.Contains(k.state.LoadedValues, want), true)
+	}
+}
