@@ -16,7 +16,7 @@ import (
 
 var errNoAck = errors.New("the member has not acked a ping")
 
-// driver holds what is in progress. Only the event loop uses it.
+// driver holds what is in progress. Only Enable and the event loop use it.
 type driver struct {
 	pending map[valuetable.ID]*pending
 	streams map[valuetable.ID]context.CancelFunc
@@ -140,7 +140,7 @@ func (s *Store) reply(ctx context.Context, request runlink.Request) []byte {
 }
 
 // save starts to write the latest table, which has this version, and reports the end to the state
-// machine. Only the event loop calls it.
+// machine. Only Enable and the event loop call it.
 func (s *Store) save(version uint64) {
 	w := s.disk.save()
 	if w == nil {
