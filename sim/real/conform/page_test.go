@@ -96,7 +96,7 @@ var trialMembers = []struct {
 	}, []int{3}},
 	{"drops events and queries", map[string][]string{
 		"membership/dispatch.go": {"err = c.queries.OnMessageAfter(now, b, min(c.waited, c.node.Waited()))", ""},
-		"eventbus/user.go":       {"gossip bool) (Arrival, error) {\n", "gossip bool) (Arrival, error) {\nif true {\nreturn Arrival{}, nil\n}\n"},
+		"eventbus/user.go":       {"gossip bool, t Transit) (Arrival, error) {\n", "gossip bool, t Transit) (Arrival, error) {\nif true {\nreturn Arrival{}, nil\n}\n"},
 	}, []int{4, 6}},
 	{"has no suspicions", map[string][]string{
 		"swim/internal/judge/judge.go": {"j.suspect(member, failureReport{incarnation: incarnation, from:", "j.dead(member, failureReport{incarnation: incarnation, from:"},

@@ -167,7 +167,7 @@ var offlineCases = []crossCase{
 	{"agent -retry-max=5x", "help hint"},
 	{"agent -bogus", "help hint"},
 	{"agent -h", "help"},
-	{"agent -bind=NOWHERE -encrypt=abc", ""},
+	{"agent -bind=NOWHERE -encrypt=abc", "hint"},
 	{"agent -bind=NOWHERE -encrypt=AAAA", "hint"},
 	{"agent -bind=NOWHERE -tag=a", ""},
 	{"agent -bind=NOWHERE -event-handler=member-join,foo=x", "hint"},
