@@ -26,6 +26,9 @@ type List struct {
 	Known map[string]*entry
 	// WasEmptied reports that Last is empty because its servers were locked out.
 	WasEmptied bool `json:",omitempty"`
+	// AliveAfter has the switch of keys after which each server in Last was seen alive, until
+	// ForgetAfter has passed since that switch.
+	AliveAfter map[string]time.Time `json:",omitempty"`
 
 	// listedAt is when the rule last listed any server.
 	listedAt time.Time
@@ -35,8 +38,6 @@ type List struct {
 	outageAt time.Time
 	// awaited are those of them that have not returned. It is empty while outageAt is zero.
 	awaited []Server
-	// aliveAfter has the last switch of keys after which each server in Last was seen alive.
-	aliveAfter map[string]time.Time
 	// reported has the decisions of the last update, by name.
 	reported map[string]Change
 	// timed are the entries that have a stopwatch.

@@ -2,6 +2,7 @@ package serverlist
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -63,23 +64,24 @@ func (l *List) observe(now time.Time, v View) (ignored []Change) {
 // removeLockedOutOfLast removes the locked-out servers that are only in l.Last. Suppose that an
 // operator deletes the port tag of the only server, and then locks it out. It has no entry by then.
 func (l *List) removeLockedOutOfLast(now time.Time, v View, status map[string]string) (removed []Change) {
+	maps.DeleteFunc(l.AliveAfter, func(_ string, switchedAt time.Time) bool { return now.Sub(switchedAt) >= ForgetAfter })
 	if !v.isNearSwitch(now) {
 		return nil
 	}
-	if l.aliveAfter == nil {
-		l.aliveAfter = map[string]time.Time{}
+	if l.AliveAfter == nil {
+		l.AliveAfter = map[string]time.Time{}
 	}
 	for _, s := range l.Last {
 		m := Member{Name: s.Name, Status: status[s.Name]}
 		if m.isAlive() {
-			l.aliveAfter[s.Name] = v.KeySwitchedAt
+			l.AliveAfter[s.Name] = v.KeySwitchedAt
 		}
 		if l.Known[s.Name] != nil {
 			continue
 		}
 		isPruned := m.Status == "" && !v.WithoutTags[s.Name]
 		// A trusted host that restarts its agent after the switch has left, too.
-		hasLeftBefore := m.Status == "left" && !l.aliveAfter[s.Name].Equal(v.KeySwitchedAt)
+		hasLeftBefore := m.Status == "left" && !l.AliveAfter[s.Name].Equal(v.KeySwitchedAt)
 		if isPruned || hasLeftBefore || v.isLockingOut(now, m) {
 			l.remove(s.Name, reasonLockedOut)
 			removed = append(removed, Change{Server: s, Reason: reasonLockedOut})

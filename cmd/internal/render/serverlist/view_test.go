@@ -124,3 +124,19 @@ func TestLastServerThatRestartsAfterALockOutStays(t *testing.T) {
 		{view: "switched a,untagged", want: "a"}, {view: "switched a,left,untagged", want: "a"},
 	})
 }
+
+func TestRestoredListKnowsWhoWasAliveAfterALockOut(t *testing.T) {
+	for view, want := range map[string][]string{"switched a,untagged": {"a"}, "a,untagged": nil} {
+		l := &List{Service: "http"}
+		l.Update(start, parseView("a"))
+		l.Update(start.Add(time.Second), parseView(view))
+		l = restore(t, l)
+		l.Update(start.Add(2*time.Second), parseView("away"))
+		l.Update(start.Add(3*time.Second), parseView("switched a,left,untagged"))
+		if got := namesOf(l.Last); !slices.Equal(got, want) {
+			t.Errorf("after the view %q: got %q, want %q", view, got, want)
+		}
+		l.Update(start.Add(ForgetAfter), parseView("away"))
+		testutil.Want(t, "names that are stored after the lock-out", len(l.AliveAfter), 0)
+	}
+}
