@@ -91,13 +91,17 @@ func newHistory(b *balancer, random *rand.Rand) *history {
 	began := time.Now()
 	testutil.Require(b.t, b.startError())
 	pause := max(historyChildTimeout, 8*time.Since(began))
+	hasSecondFile := !b.lacksPIDFile && random.IntN(3) == 0
+	if hasSecondFile {
+		pause = max(pause, time.Second) // the host may become busier than it is now
+	}
 	t.backoffMin, t.backoffMax, t.heldMin = pause/4, pause, pause
 	t.stepBackMin, t.rejectedMax, t.jitter = 2*pause, 8*pause, pause
 	// A real timeout would also kill each command that a busy machine has delayed.
 	const hang = "{ sleep 0.6; kill -KILL $$; }"
 	b.setReload("test ! -e broken && { test ! -e stuck || " + hang + "; } && " + b.lockedReload() +
 		" && test ! -e hook-fails && { test ! -e hook-hangs || " + hang + "; }")
-	if !b.lacksPIDFile && random.IntN(3) == 0 {
+	if hasSecondFile {
 		h.units = append(h.units, &unit{balancer: b.addSecondFile()})
 	}
 	for _, u := range h.units {
