@@ -69,9 +69,13 @@ func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
 
 func (s *site) reload() { testutil.Require(s, chromedp.Do(s.tab, chromedp.Navigate(s.url))) }
 
-// restart stops an agent as systemctl does, and starts it again.
+// restart stops an agent as systemctl does, and starts it again. It does not wait for the join, but
+// after a restart of lb, the page no longer has the verdict of the previous run.
 func (s *site) restart(a *process.Agent) {
 	s.stop(a)
+	if a == s.lb {
+		s.shows("h1", "^No connection to this agent")
+	}
 	s.cluster.Join(a)
 }
 
@@ -191,9 +195,7 @@ func restartWhileAMemberIsDead(s *site) {
 	s.web[2].Kill()
 	s.judges("bad", failed)
 	s.db.AwaitLog(s, "EventMemberFailed: web3")
-	s.stop(s.lb)
-	s.shows("h1", "^No connection to this agent")
-	s.cluster.Join(s.lb)
+	s.restart(s.lb)
 	s.shows("#problems", "cause not known here")
 	s.shows("#events", "web3 failed") // from before the restart
 	for range 2 {                     // in the open page, and after a reload
@@ -225,6 +227,7 @@ func shutDownAllServers(s *site) {
 		s.shoot()
 		s.restart(s.lb)
 	}
+	s.judges("warn", "Needs attention: "+text)
 	s.finds("warn +service +" + text)
 
 	for _, web := range s.web { // the service is retired
@@ -270,6 +273,7 @@ func failOnTheLastServer(s *site) {
 		s.judges("warn", "Needs attention: "+text)
 		then()
 	}
+	s.judges("warn", "Needs attention: "+text)
 	s.shows("#service-list", "3 of 3 up release: v1 on 3 v2 failed on web3$")
 	s.shows("#problems", "web3 "+text)
 	s.finds("warn +release +" + text)
