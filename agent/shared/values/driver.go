@@ -123,6 +123,7 @@ func (s *Store) reply(ctx context.Context, request runlink.Request) []byte {
 	err = s.cfg.InLoop(func(now time.Time, k *membership.ValueKeeper) {
 		if id, ok := k.OnRequest(now, &q); ok {
 			reply = s.driver.expect(id)
+			s.witness.noteRequest(&q)
 		}
 	})
 	if err != nil || reply == nil {

@@ -1,6 +1,7 @@
 package values
 
 import (
+	"cmp"
 	"time"
 
 	"serf/agent/shared/file"
@@ -17,4 +18,12 @@ func (s *Store) WriteLocally(texts map[string]string, clock time.Time) error {
 		t, _ := k.Replica().Table.Write(texts, "n", "", clock)
 		k.Set(now, k.Replica().With(t))
 	})
+}
+
+// WriteBehind makes a write with a clock that is behind, and begins to send it to the members.
+func (s *Store) WriteBehind(texts map[string]string, user string, lag time.Duration) (err error) {
+	stopped := s.cfg.InLoop(func(now time.Time, k *membership.ValueKeeper) {
+		_, err = k.Write(now.Add(-lag), texts, user)
+	})
+	return cmp.Or(stopped, err)
 }

@@ -104,9 +104,37 @@ func (s *Store) record(changes map[string]valuetable.Change) {
 	}
 }
 
-// precedesStart reports whether c was made before this agent started. Time has only whole seconds,
-// and Stamp can be ahead of all clocks, so either one is proof.
+// witness finds out without a clock which changes were made while this agent was running. If the
+// writer's clock is behind, a new change would otherwise seem to precede the start. Only the event
+// loop uses it.
+type witness struct {
+	hasSeenValues bool  // a peer with values has sent a request
+	firstStamp    int64 // of the write that the first such request has brought, or 0
+}
+
+// noteRequest takes the request of a peer. Only a writer begins an exchange with entries, which are
+// those that it has just written. Any later request can have old entries that this agent lacks.
+func (w *witness) noteRequest(q *valuetable.Message) {
+	if w.hasSeenValues || q.TableSum() == 0 {
+		return
+	}
+	w.hasSeenValues = true
+	for _, e := range q.Changes {
+		w.firstStamp = min(cmp.Or(w.firstStamp, e.Stamp), e.Stamp)
+	}
+}
+
+// hasSeen reports whether c is known to have been made while this agent was running.
+func (w *witness) hasSeen(c valuetable.Change) bool {
+	return w.firstStamp != 0 && c.Stamp >= w.firstStamp
+}
+
+// precedesStart reports whether c seems to have been made before this agent started. Time has only
+// whole seconds, and Stamp can be ahead of all clocks, so either one is enough.
 func (s *Store) precedesStart(c valuetable.Change) bool {
+	if s.witness.hasSeen(c) {
+		return false
+	}
 	start := time.Now().Add(-time.Since(s.openedAt)) // the clock may have been set since
 	return (c.Time > 0 && c.Time < start.Unix()) || c.Stamp < start.UnixMilli()
 }

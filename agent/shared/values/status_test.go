@@ -1,10 +1,15 @@
 package values_test
 
 import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
+	"serf/agent"
 	"serf/eventbus"
 	"serf/membership/valuetable"
 	"serf/sim/testutil"
@@ -40,6 +45,54 @@ func TestOldValuesAreNotEventsAfterARestart(t *testing.T) {
 			testutil.WantEqual(s.t, "events after a change", s.summaries(1), []string{`"off" by bob on n0`})
 		}, withoutDisks)
 	}
+}
+
+func TestFirstValueIsAnEventIfTheWritersClockIsBehind(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.noUse = true // a handler would compare the tables, and find that there are no values
+		s.start(1)
+		s.Pass(100 * time.Millisecond)
+		testutil.Require(s.t, s.hosts[0].WriteBehind(map[string]string{"x": "on"}, "alice", 500*time.Millisecond))
+		s.Pass(time.Minute)
+		testutil.WantEqual(s.t, "events", s.summaries(1), []string{`"on" by alice on n0`})
+	}, withoutDisks)
+}
+
+func TestOldValuesAreNotEventsIfAPeerSendsThem(t *testing.T) {
+	for name, c := range map[string]struct {
+		send func(*site)
+		want []string
+	}{
+		"with a comparison": {send: func(s *site) {
+			_, err := s.hosts[0].Changes(s.t.Context(), valuetable.Query{Strict: true})
+			testutil.Require(s.t, err)
+		}},
+		"with a write": {want: []string{`"new" by bob on n0`}, send: func(s *site) {
+			testutil.Require(s.t, s.hosts[0].WriteBehind(map[string]string{"y": "new"}, "bob", 500*time.Millisecond))
+		}},
+	} {
+		withSite(t, 2, func(s *site) {
+			s.setAs("alice", "on")
+			s.Pass(time.Minute)
+			s.noUse = true
+			s.start(2, func(c *agent.Config) { c.Seeds, c.Transport = nil, cannotDial{c.Transport} })
+			_, err := s.hosts[0].agent.Join(s.t.Context(), []string{s.Addr(2)}, false)
+			testutil.Require(s.t, err)
+			s.Pass(100 * time.Millisecond)
+			testutil.Want(s.t, name+": entries before", len(s.hosts[2].Replica().Table.Entries), 0)
+			c.send(s)
+			s.Pass(time.Second)
+			testutil.Want(s.t, name+": the old value", s.hosts[2].Replica().Table.Entries["x"].Text, "on")
+			testutil.WantEqual(s.t, name+": events", s.summaries(2), c.want)
+		}, withoutDisks)
+	}
+}
+
+// cannotDial is the transport of a host that accepts streams, but cannot fetch values.
+type cannotDial struct{ agent.Transport }
+
+func (cannotDial) Dial(context.Context, netip.AddrPort) (net.Conn, error) {
+	return nil, errors.New("blocked by the firewall")
 }
 
 func TestMissedChangeSaysWhenItWasMade(t *testing.T) {
