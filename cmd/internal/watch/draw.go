@@ -37,8 +37,7 @@ func (s *state) draw(window size, now time.Time) []line {
 		lines = append(lines, line{{text, alarm}})
 	} else if s.showsVerdict() {
 		lines = append(lines, line{{display.Printable(s.verdict.text), verdictStyles[s.verdict.result]}})
-		// Failed members and services that are down have rows of their own, with their causes.
-		if s.verdict.remedy != "" && s.census().count["failed"]+s.census().count["down"] == 0 {
+		if s.verdict.remedy != "" {
 			lines = append(lines, line{{"Next: " + display.Printable(s.verdict.remedy), plain}})
 		}
 	}

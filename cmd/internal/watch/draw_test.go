@@ -57,10 +57,12 @@ func TestViewNamesTheReleaseInProgress(t *testing.T) {
 }
 
 func TestViewShowsTheNextStepOfAWarning(t *testing.T) {
-	s := newState()
-	s.update(snapshot{at: now, members: []rpc.Member{newMember("web1", "left", "")}, verdict: verdict{"warn", "Needs attention", "prune web1"}})
-	if got, want := s.draw(size{80, 10}, now)[1].text(), "Next: prune web1"; got != want {
-		t.Errorf("the second line is %q, want %q", got, want)
+	for _, m := range []rpc.Member{newMember("web1", "left", ""), newMember("web1", "failed", ""), newMember("web1", "alive", "down_http=80")} {
+		s := newState()
+		s.update(snapshot{at: now, members: []rpc.Member{m}, verdict: verdict{"warn", "Needs attention", "run serf doctor"}})
+		if got, want := s.draw(size{80, 10}, now)[1].text(), "Next: run serf doctor"; got != want {
+			t.Errorf("%s: the second line is %q, want %q", condition(m), got, want)
+		}
 	}
 }
 
