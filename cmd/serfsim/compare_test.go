@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -90,5 +91,25 @@ func TestComparisonShowsHowManyCrashesEachSideHad(t *testing.T) {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %s", want)
 		}
+	}
+}
+
+func TestCSVOfAComparisonHasTheTotals(t *testing.T) {
+	_, out, _ := call(t, t.Context(), "run", "-nodes=10", "-for=5m", "-compare=suspicion_mult=40", "-format=csv", "crash")
+	rows, err := csv.NewReader(strings.NewReader(out)).ReadAll()
+	testutil.Require(t, err)
+	// Scripts may select a column by its position, so a new one goes to the end.
+	const header = "report,variant,name,value,unit,low,high,expected,source,setting,interrupted,key,seed,command,version,of"
+	if got := strings.Join(rows[0], ","); got != header {
+		t.Fatalf("got the columns %s, want %s", got, header)
+	}
+	var counts []string
+	for _, row := range rows[1:] {
+		if value, of := row[3], row[15]; of != "" {
+			counts = append(counts, value+" of "+of)
+		}
+	}
+	if got := strings.Join(counts, ", "); !regexp.MustCompile(`^5 of 5, [1-4] of [1-4]$`).MatchString(got) {
+		t.Errorf("got the counts %q, want 5 of 5 for A, and a smaller total for B", got)
 	}
 }

@@ -141,12 +141,12 @@ func writeCSV(w io.Writer, reports []*Report) error {
 	c := csv.NewWriter(w)
 	// Flush reports the errors of all writes.
 	_ = c.Write([]string{"report", "variant", "name", "value", "unit", "low", "high", "expected", "source", "setting", "interrupted",
-		"key", "seed", "command", "version"})
+		"key", "seed", "command", "version", "of"})
 	for _, r := range reports {
 		for _, f := range r.Figures {
 			_ = c.Write([]string{r.Name, r.Variant, f.Name, cell(f.Measured(), f.Value), f.Unit, cell(f.Bounded(), f.Low), cell(f.Bounded(), f.High),
 				cell(f.Source != "", f.Expected), f.Source, r.Setting, r.Partial,
-				f.Key, r.Seed, r.Command, r.Version})
+				f.Key, r.Seed, r.Command, r.Version, cell(f.Of != 0, f.Of)})
 		}
 	}
 	c.Flush()

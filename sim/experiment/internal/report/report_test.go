@@ -77,7 +77,7 @@ func TestUnmeasuredFiguresHaveNoValue(t *testing.T) {
 	r := Report{Name: "n", Title: "T", Setting: "S", Partial: "half", Figures: []Figure{none.Figure("time", "s").Expect(3, "book"), {Name: "n", Value: 2}}}
 	for format, want := range map[string]string{
 		"text": "time              not measured\n  expected: book  3 s\nn                 2\n",
-		"csv":  "n,,time,,s,,,3,book,S,half,,,,\nn,,n,2,,,,,,S,half,,,,\n",
+		"csv":  "n,,time,,s,,,3,book,S,half,,,,,\nn,,n,2,,,,,,S,half,,,,,\n",
 		"json": `"name": "time",` + "\n" + `      "value": null,` + "\n" + `      "unit": "s",`,
 	} {
 		var b strings.Builder
