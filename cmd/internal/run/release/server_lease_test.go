@@ -410,6 +410,8 @@ func TestServerAnnouncesAVersionWithoutACommit(t *testing.T) {
 		"killed":    {ForLease, kill, "interrupted"},
 		"cancelled": {ForLease, cancel, "interrupted"},
 		"canary":    {ForCanary, kill, "installed"},
+		"no lease":  {WithoutLease, kill, "installed"},
+		"rollback":  {ForRollback, kill, "installed"},
 		"committed": {ForLease, func(b *bench) { b.Learn(b.now, &Record{Release: releaseOf(2)}) }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
