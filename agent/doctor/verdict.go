@@ -41,7 +41,8 @@ type membersVerdict struct {
 // and may be called concurrently.
 func (d *Doctor) Verdict() verdict.Verdict {
 	m := d.judgeMembers()
-	return m.verdict.With(slices.Concat(m.concerns, d.localConcerns(), m.ofReleases))
+	local := d.localConcerns()
+	return m.verdict.Explained(local).With(slices.Concat(m.concerns, local, m.ofReleases))
 }
 
 // localSummaries describes the findings that have no Check.Summary, by their ID.

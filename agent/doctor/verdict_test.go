@@ -199,6 +199,36 @@ func TestVerdictDoesNotQuoteLocalFindings(t *testing.T) {
 	})
 }
 
+func TestVerdictLeadsToTheCauseOfAServiceThatIsDown(t *testing.T) {
+	const isDown, askDoctor = "Both members are alive, but http is down on n1.", "serf doctor on n1 shows the cause"
+	lost := Check{ID: "release", Result: Warn, Summary: "no server knows the wanted version", Remedy: "release again"}
+	failing := Check{ID: "service", Result: Warn, Summary: "http is reported as down", Remedy: "fix it"}
+	unsaved := Check{ID: "values", Result: Warn, Summary: "values are not saved", Remedy: "add a snapshot"}
+	synctest.Test(t, func(t *testing.T) {
+		w := agenttest.Cluster(t, 2)
+		testutil.Require(t, w.Agents[1].SetTags(t.Context(), siteTags[1]))
+		w.Pass(time.Minute)
+		for name, c := range map[string]struct {
+			agent        int
+			findings     []Check
+			text, remedy string
+		}{
+			"a lost version": {
+				1, []Check{unsaved, lost}, isDown + " n1: no server knows the wanted version.",
+				"release again; serf doctor on n1 shows the details",
+			},
+			"a failing check":          {1, []Check{lost, failing}, isDown, askDoctor},
+			"an unrelated finding":     {1, []Check{unsaved}, isDown, askDoctor},
+			"another member's service": {0, []Check{lost}, isDown, askDoctor},
+		} {
+			v := New(Config{Agent: w.Agents[c.agent], LocalFindings: func() []Check { return c.findings }}).Verdict()
+			testutil.Want(t, name+": result", v.Result, verdict.Bad)
+			testutil.Want(t, name+": text", v.Text, c.text)
+			testutil.Want(t, name+": remedy", v.Remedy, c.remedy)
+		}
+	})
+}
+
 func TestVerdictNamesStaleValuesBeforeAFailedRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := agenttest.Cluster(t, 2)

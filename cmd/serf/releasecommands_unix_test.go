@@ -363,6 +363,11 @@ var storiesOfHints = []story{
 		s.addServer("web2")
 		s.awaitMembers("ci", "-status=alive -tag=down_http=.+", "web2")
 		s.awaitList("No server knows")
+		testutil.Eventually(s.T, "the verdict on web2 has the cause and the command", func() bool {
+			info, _, _ := runOn(s.agents["web2"].rpc, false, "info")
+			return strings.Contains(info, "http is down on web2. web2: no server knows the wanted version") &&
+				strings.Contains(info, "verdict_remedy = release again with serf release -service=http")
+		})
 		list := start(program{rpcTimeout: stageTimeout}, "release", "-rpc-addr="+s.agents["ci"].rpc, "-service=http", "-list")
 		command := s.printed(s.end(s.keep(list), 0))[0]
 		testutil.Want(s.T, "the command names the agent", strings.Contains(command, s.agents["ci"].rpc), true)

@@ -45,6 +45,22 @@ type Verdict struct {
 	Remedy   string    `json:"remedy,omitempty"`
 	Failed   int       `json:"failed"` // members; 0 if the view is doubtful
 	Concerns []Concern `json:"concerns,omitempty"`
+
+	isLocalOutage bool // Text begins with services that are down, and the local member has one
+}
+
+// Explained returns v with the cause and the next step for a local service that is down because of
+// a release, as when no server knows the wanted version. local has the concerns that only this
+// agent knows. If one of them blames a service or its check, the release may be unrelated.
+func (v Verdict) Explained(local []Concern) Verdict {
+	i := slices.IndexFunc(local, func(c Concern) bool { return c.ID == "release" })
+	blamesService := slices.ContainsFunc(local, func(c Concern) bool { return c.ID == "service" })
+	if !v.isLocalOutage || i < 0 || blamesService {
+		return v
+	}
+	v.Text += " " + local[i].Text + "."
+	v.Remedy = local[i].Remedy
+	return v
 }
 
 // With returns v with the given concerns, the most urgent first. It is not OK if there are any.
@@ -117,7 +133,9 @@ func Of(view agent.RatedView) Verdict {
 		return Verdict{Result: Warn, Text: text, Remedy: "to join other members: serf join ADDRESS"}
 	case down != "":
 		v := Verdict{Result: Warn, Text: all + ", but " + down + "."}
-		v.Remedy = "serf info on " + name(c.down.members[0]) + " shows the reason, under checks"
+		// Only that member knows whether its check or a release is at fault.
+		v.Remedy = "serf doctor on " + name(c.down.members[0]) + " shows the cause"
+		v.isLocalOutage = slices.Contains(c.down.members, view.Local.Name)
 		for service := range c.down.services {
 			if !isUp(view.Known(), service) {
 				v.Result = Bad
