@@ -112,13 +112,18 @@ type witness struct {
 	firstStamp    int64 // of the write that the first such request has brought, or 0
 }
 
-// noteRequest takes the request of a peer. Only a writer begins an exchange with entries, which are
-// those that it has just written. Any later request can have old entries that this agent lacks.
+// noteRequest takes the request of a peer. A writer begins its exchange with the entries that it has
+// just written. Any later request can have old entries that this agent lacks.
 func (w *witness) noteRequest(q *valuetable.Message) {
 	if w.hasSeenValues || q.TableSum() == 0 {
 		return
 	}
 	w.hasSeenValues = true
+	if !q.WantsUses {
+		// This is no write. A peer that has just started can begin a comparison without values,
+		// receive them from another member, and pass them on in its second request.
+		return
+	}
 	for _, e := range q.Changes {
 		w.firstStamp = min(cmp.Or(w.firstStamp, e.Stamp), e.Stamp)
 	}

@@ -88,6 +88,39 @@ func TestOldValuesAreNotEventsIfAPeerSendsThem(t *testing.T) {
 	}
 }
 
+// n3 begins its comparison without values, gets them from n0, and then passes them on to n2.
+func TestOldValuesAreNotEventsIfAnotherNewHostPassesThemOn(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		s.setAs("alice", "on")
+		s.Pass(time.Hour)
+		s.noUse = true
+		s.start(2, func(c *agent.Config) { c.Seeds, c.Transport = nil, cannotDial{c.Transport} })
+		_, err := s.hosts[0].agent.Join(s.t.Context(), []string{s.Addr(2)}, false)
+		testutil.Require(s.t, err)
+		s.noUse = false
+		s.start(3, func(c *agent.Config) {
+			c.Seeds, c.Transport = []string{s.Addr(2)}, slowDial{c.Transport, s.Addr(2), 50 * time.Millisecond}
+		})
+		s.Pass(time.Second)
+		testutil.Want(s.t, "the old value", s.hosts[2].Replica().Table.Entries["x"].Text, "on")
+		testutil.WantEqual(s.t, "events", s.summaries(2), nil)
+	}, withoutDisks)
+}
+
+// slowDial is the transport of a host whose streams to slow begin late, as after a lost segment.
+type slowDial struct {
+	agent.Transport
+	slow  string
+	delay time.Duration
+}
+
+func (d slowDial) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	if to.String() == d.slow {
+		time.Sleep(d.delay)
+	}
+	return d.Transport.Dial(ctx, to)
+}
+
 // cannotDial is the transport of a host that accepts streams, but cannot fetch values.
 type cannotDial struct{ agent.Transport }
 
