@@ -115,7 +115,7 @@ func (r *run) checkNamedServices(m *agent.Member) {
 	for _, s := range services {
 		if s.State == servicetag.Down {
 			since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).DownKey())
-			r.reportFor(Warn, fmt.Sprintf("serf info on %s shows the reason, under checks", inRemedy(m)),
+			r.reportFor(Warn, fmt.Sprintf("serf doctor on %s shows the cause", inRemedy(m)),
 				fmt.Sprintf("%s: %s went down%s", member, quote(s.Name), r.ago(" ", since)), m)
 		}
 	}

@@ -215,7 +215,7 @@ func TestServicesOfANamedMemberAreReported(t *testing.T) {
 			<-time.After(time.Minute)
 		}
 		wantFindings(t, agents[0], Options{}, "service", "")
-		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "warn service: n2: db went down => serf info on n2 .*\n"+
+		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "warn service: n2: db went down => serf doctor on n2 .*\n"+
 			`warn service: n2: http went down 2m\ds ago => .*`+"\n"+`ok service: n2: smtp is drained \(reason: disk\); the drain began 2m\ds ago => `)
 	})
 }

@@ -64,6 +64,7 @@ func (d *Doctor) localConcerns() (list []verdict.Concern) {
 		summary := cmp.Or(check.Summary, localSummaries[check.ID], "there is a problem")
 		for _, c := range d.concerns([]Check{check}) {
 			c.Text = quote(c.Member) + ": " + summary
+			c.ExplainsOutage = check.ExplainsOutage
 			c.Remedy = "serf doctor on " + quote(c.Member) + " shows the details"
 			if check.Summary != "" && check.Remedy != "" {
 				c.Remedy = check.Remedy + "; " + c.Remedy

@@ -201,7 +201,8 @@ func TestVerdictDoesNotQuoteLocalFindings(t *testing.T) {
 
 func TestVerdictLeadsToTheCauseOfAServiceThatIsDown(t *testing.T) {
 	const isDown, askDoctor = "Both members are alive, but http is down on n1.", "serf doctor on n1 shows the cause"
-	lost := Check{ID: "release", Result: Warn, Summary: "no server knows the wanted version", Remedy: "release again"}
+	lost := Check{ID: "release", Result: Warn, Summary: "no server knows the wanted version", Remedy: "release again", ExplainsOutage: true}
+	harmless := Check{ID: "release", Result: Warn, Summary: "no server knows the wanted version of api", Remedy: "release api"}
 	failing := Check{ID: "service", Result: Warn, Summary: "http is reported as down", Remedy: "fix it"}
 	unsaved := Check{ID: "values", Result: Warn, Summary: "values are not saved", Remedy: "add a snapshot"}
 	synctest.Test(t, func(t *testing.T) {
@@ -214,11 +215,11 @@ func TestVerdictLeadsToTheCauseOfAServiceThatIsDown(t *testing.T) {
 			text, remedy string
 		}{
 			"a lost version": {
-				1, []Check{unsaved, lost}, isDown + " n1: no server knows the wanted version.",
+				1, []Check{unsaved, harmless, lost}, isDown + " n1: no server knows the wanted version.",
 				"release again; serf doctor on n1 shows the details",
 			},
-			"a failing check":          {1, []Check{lost, failing}, isDown, askDoctor},
-			"an unrelated finding":     {1, []Check{unsaved}, isDown, askDoctor},
+			"a failing check":          {1, []Check{harmless, failing}, isDown, askDoctor},
+			"an unrelated finding":     {1, []Check{unsaved, harmless}, isDown, askDoctor},
 			"another member's service": {0, []Check{lost}, isDown, askDoctor},
 		} {
 			v := New(Config{Agent: w.Agents[c.agent], LocalFindings: func() []Check { return c.findings }}).Verdict()

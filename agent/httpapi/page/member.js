@@ -125,7 +125,7 @@ const buildStep = ([purpose, command]) =>
 // buildOutage leads to the reason of an outage, which only the member knows, or to its end.
 function buildOutage(m, s) {
   const [purpose, command] = {
-    down: ['See the reason under “checks”', 'serf info'],
+    down: ['See the cause', 'serf doctor'],
     deploying: ['See the run and its checks', 'serf info'],
     drained: ['Put it back in service', withName('serf tags -delete', `drain_${s.service}`)],
   }[s.state];

@@ -35,6 +35,8 @@ type Concern struct {
 	Member string `json:"member"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy"` // as in doctor.Check
+
+	ExplainsOutage bool `json:"-"` // it is the reason why a local service is down
 }
 
 // Verdict is the state of a cluster as one agent sees it.
@@ -51,11 +53,10 @@ type Verdict struct {
 
 // Explained returns v with the cause and the next step for a local service that is down because of
 // a release, as when no server knows the wanted version. local has the concerns that only this
-// agent knows. If one of them blames a service or its check, the release may be unrelated.
+// agent knows.
 func (v Verdict) Explained(local []Concern) Verdict {
-	i := slices.IndexFunc(local, func(c Concern) bool { return c.ID == "release" })
-	blamesService := slices.ContainsFunc(local, func(c Concern) bool { return c.ID == "service" })
-	if !v.isLocalOutage || i < 0 || blamesService {
+	i := slices.IndexFunc(local, func(c Concern) bool { return c.ExplainsOutage })
+	if !v.isLocalOutage || i < 0 {
 		return v
 	}
 	v.Text += " " + local[i].Text + "."

@@ -215,7 +215,7 @@ func otherServices(members []*agent.Member, self string) (checks []doctor.Check)
 		}
 		if isAffected {
 			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Member: m.Name, Address: m.Addr.String(),
-				Remedy: "serf info on an affected member shows the reason, under checks"})
+				Remedy: "serf doctor on an affected member shows the cause"})
 		}
 	}
 	var texts []string

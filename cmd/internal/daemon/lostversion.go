@@ -51,7 +51,8 @@ func serverChecks(services []check.Status, releases []wire.ReleaseStatus, view a
 			flags = append(flags, "-min-up=0") // the only server needs it, and serves nothing yet
 		}
 		remedy := "release again with serf release " + strings.Join(flags, " ") + " VERSION"
-		lost = append(lost, doctor.Check{ID: "release", Result: doctor.Warn, Text: text, Summary: summary, Remedy: remedy})
+		lost = append(lost, doctor.Check{ID: "release", Result: doctor.Warn, Text: text, Summary: summary, Remedy: remedy,
+			ExplainsOutage: awaitsInstall})
 		releases = slices.DeleteFunc(slices.Clone(releases), func(other wire.ReleaseStatus) bool { return other.Service == r.Service })
 	}
 	return slices.Concat(serviceChecks(services), lost, releaseChecks(releases))

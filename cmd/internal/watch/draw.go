@@ -16,6 +16,9 @@ const (
 	gap = "  "
 	// footerHeight is the smallest window with a footer.
 	footerHeight = 6
+	// remedyHeight is the smallest window with a next step. In a smaller one, it would displace the
+	// only member.
+	remedyHeight = 4
 	// tagsMin is the smallest column for tags.
 	tagsMin = 6
 	// causeMax is the widest column for causes, which can contain a name.
@@ -37,7 +40,7 @@ func (s *state) draw(window size, now time.Time) []line {
 		lines = append(lines, line{{text, alarm}})
 	} else if s.showsVerdict() {
 		lines = append(lines, line{{display.Printable(s.verdict.text), verdictStyles[s.verdict.result]}})
-		if s.verdict.remedy != "" {
+		if s.verdict.remedy != "" && window.height >= remedyHeight {
 			lines = append(lines, line{{"Next: " + display.Printable(s.verdict.remedy), plain}})
 		}
 	}
@@ -51,7 +54,7 @@ func (s *state) draw(window size, now time.Time) []line {
 		lines = append(lines, make([]line, window.height-1-len(lines))...)
 		footer := s.footer
 		if s.census().count["down"] > 0 {
-			footer += " · serf info on its host shows why a service is down"
+			footer += " · serf doctor on its host shows why a service is down"
 		}
 		lines = append(lines, line{{footer, faint}})
 	}

@@ -63,6 +63,9 @@ func TestViewShowsTheNextStepOfAWarning(t *testing.T) {
 		if got, want := s.draw(size{80, 10}, now)[1].text(), "Next: run serf doctor"; got != want {
 			t.Errorf("%s: the second line is %q, want %q", condition(m), got, want)
 		}
+		if got := s.draw(size{80, 3}, now)[2].text(); !strings.Contains(got, "web1") {
+			t.Errorf("%s: the last of three lines is %q, want the member", condition(m), got)
+		}
 	}
 }
 
@@ -144,7 +147,7 @@ failed   web3  10.0.0.6:7946  -                    down_http=80
 down     web2  10.0.0.6:7946  -  http is down      down_http=80
 drained  web4  10.0.0.6:7946  -  db drained: disk  down_db=1,drain_db=disk
 
-q quit · serf info on its host shows why a service is down`},
+q quit · serf doctor on its host shows why a service is down`},
 		{"deploy", newState(newMember("web1", "alive", "down_http=80,deploying_http=deploy")), size{88, 6}, `
 1 alive  1 with a service deploying                           web1 · health 0 · 12:04:31
 deploying  web1  10.0.0.6:7946  -  http deploying  deploying_http=deploy,down_http=80

@@ -54,7 +54,7 @@ func TestStateOfTheAgent(t *testing.T) {
 			running := filepath.Join(w.TempDir(), "running")
 			a := w.start(2, "-tag=port_web=80", "-check=web=exec:test -e "+running)[0]
 			w.diagnose(a, "^warn service: web is reported as down: .* => fix the service",
-				"^warn service: other members report services as down: web on n2 => serf info")
+				"^warn service: other members report services as down: web on n2 => serf doctor")
 			w.follow("fix the service")
 			w.must(os.WriteFile(running, nil, 0o600))
 			w.cured(a)
