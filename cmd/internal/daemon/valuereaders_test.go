@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"serf/agent/journal"
 	"serf/agent/rpc"
@@ -23,8 +24,12 @@ type readersFile struct {
 	log      *journal.Journal
 }
 
-func newReadersFile(t *testing.T) readersFile {
-	return readersFile{t, filepath.Join(t.TempDir(), "snapshot"), journal.New(journal.Options{})}
+// withReadersFile runs test on virtual time, because valueReaders.close waits for a slow disk only
+// for file.Patience.
+func withReadersFile(t *testing.T, test func(t *testing.T, r readersFile)) {
+	synctest.Test(t, func(t *testing.T) {
+		test(t, readersFile{t, filepath.Join(t.TempDir(), "snapshot"), journal.New(journal.Options{})})
+	})
 }
 
 func (r readersFile) open() *renderedFiles {
@@ -56,49 +61,52 @@ func stateOfUse(f *renderedFiles, name string) valuetable.UseState {
 }
 
 func TestOnlyAFileThatReadsValuesIsStored(t *testing.T) {
-	r := newReadersFile(t)
-	f := r.open()
-	r.reportLoaded(f, asOperator, "/list")
-	f.readers.close()
-	if _, err := os.Stat(r.snapshot + readersSuffix); err == nil {
-		t.Error("a list without values has created the file")
-	}
-	f = r.open()
-	r.reportLoaded(f, asOperator, "/db", "host")
-	f.readers.close()
-	testutil.Want(t, "the file", r.read(), firstReaders)
+	withReadersFile(t, func(t *testing.T, r readersFile) {
+		f := r.open()
+		r.reportLoaded(f, asOperator, "/list")
+		f.readers.close()
+		if _, err := os.Stat(r.snapshot + readersSuffix); err == nil {
+			t.Error("a list without values has created the file")
+		}
+		f = r.open()
+		r.reportLoaded(f, asOperator, "/db", "host")
+		f.readers.close()
+		testutil.Want(t, "the file", r.read(), firstReaders)
 
-	f = r.open()
-	r.reportLoaded(f, asOperator, "/db") // after an edit of the template
-	f.readers.close()
-	testutil.Want(t, "the state after a restart", stateOfUse(r.open(), "host"), "")
+		f = r.open()
+		r.reportLoaded(f, asOperator, "/db") // after an edit of the template
+		f.readers.close()
+		testutil.Want(t, "the state after a restart", stateOfUse(r.open(), "host"), "")
+	})
 }
 
 func TestReaderCannotSilenceAStoredFile(t *testing.T) {
-	r := newReadersFile(t)
-	testutil.WriteFile(t, r.snapshot+readersSuffix, firstReaders)
-	f := r.open()
-	r.reportLoaded(f, asReader, "/db")
-	r.reportLoaded(f, asReader, "/db", "host")
-	testutil.Want(t, "the state after a reader's report", stateOfUse(f, "host"), valuetable.UseFailed)
-	r.reportLoaded(f, rpc.RenderClient{IsOwner: true}, "/db", "host")
-	testutil.Want(t, "the state after the owner's report", stateOfUse(f, "host"), valuetable.UseApplied)
+	withReadersFile(t, func(t *testing.T, r readersFile) {
+		testutil.WriteFile(t, r.snapshot+readersSuffix, firstReaders)
+		f := r.open()
+		r.reportLoaded(f, asReader, "/db")
+		r.reportLoaded(f, asReader, "/db", "host")
+		testutil.Want(t, "the state after a reader's report", stateOfUse(f, "host"), valuetable.UseFailed)
+		r.reportLoaded(f, rpc.RenderClient{IsOwner: true}, "/db", "host")
+		testutil.Want(t, "the state after the owner's report", stateOfUse(f, "host"), valuetable.UseApplied)
+	})
 }
 
 func TestStoredFilesOfReadersMakeRoomForOthers(t *testing.T) {
-	r := newReadersFile(t)
-	f := r.open()
-	for i := range renderReportsMax {
-		r.reportLoaded(f, asReader, fmt.Sprint("/", i), "flag")
-	}
-	r.reportLoaded(f, asOperator, "/db", "host")
-	f.readers.close()
-	f = r.open()
-	r.reportLoaded(f, asReader, "/another", "flag")
-	testutil.Want(t, "stored files", len(f.readers.Names), renderReportsMax)
-	for _, name := range []string{"flag", "host"} {
-		testutil.Want(t, "the state of "+name, stateOfUse(f, name), valuetable.UseFailed)
-	}
+	withReadersFile(t, func(t *testing.T, r readersFile) {
+		f := r.open()
+		for i := range renderReportsMax {
+			r.reportLoaded(f, asReader, fmt.Sprint("/", i), "flag")
+		}
+		r.reportLoaded(f, asOperator, "/db", "host")
+		f.readers.close()
+		f = r.open()
+		r.reportLoaded(f, asReader, "/another", "flag")
+		testutil.Want(t, "stored files", len(f.readers.Names), renderReportsMax)
+		for _, name := range []string{"flag", "host"} {
+			testutil.Want(t, "the state of "+name, stateOfUse(f, name), valuetable.UseFailed)
+		}
+	})
 }
 
 func TestUnusableFileOfReadersIsLogged(t *testing.T) {
@@ -112,16 +120,17 @@ func TestUnusableFileOfReadersIsLogged(t *testing.T) {
 		{strings.Replace(firstReaders, ":1,", ":2,", 1), "is not a file of this version", false},
 		{"notes", "is not a file of this version", false},
 	} {
-		r := newReadersFile(t)
-		testutil.WriteFile(t, r.snapshot+readersSuffix, c.content)
-		f := r.open()
-		testutil.Want(t, "the state with "+c.content, stateOfUse(f, "host"), "")
-		if lines := r.log.Tail(); len(lines) != 1 || !strings.Contains(lines[0].Text, c.warning) {
-			t.Errorf("%q: got the log %v, want %q", c.content, lines, c.warning)
-		}
-		r.reportLoaded(f, asOperator, "/db", "host")
-		f.readers.close()
-		testutil.Want(t, "replaced "+c.content, r.read() != c.content, c.isReplaced)
+		withReadersFile(t, func(t *testing.T, r readersFile) {
+			testutil.WriteFile(t, r.snapshot+readersSuffix, c.content)
+			f := r.open()
+			testutil.Want(t, "the state with "+c.content, stateOfUse(f, "host"), "")
+			if lines := r.log.Tail(); len(lines) != 1 || !strings.Contains(lines[0].Text, c.warning) {
+				t.Errorf("%q: got the log %v, want %q", c.content, lines, c.warning)
+			}
+			r.reportLoaded(f, asOperator, "/db", "host")
+			f.readers.close()
+			testutil.Want(t, "replaced "+c.content, r.read() != c.content, c.isReplaced)
+		})
 	}
 }
 
