@@ -120,8 +120,8 @@ func (w *witness) noteRequest(q *valuetable.Message) {
 	}
 	w.hasSeenValues = true
 	if !q.WantsUses {
-		// This is no write. A peer that has just started can begin a comparison without values,
-		// receive them from another member, and pass them on in its second request.
+		// This need not be a write. A peer that has just started can begin a comparison without
+		// values, receive them from another member, and pass them on in its second request.
 		return
 	}
 	for _, e := range q.Changes {
