@@ -59,6 +59,7 @@ func TestNewServerWithoutAnotherIsToldToRelease(t *testing.T) {
 			if f.Result != doctor.OK {
 				warnings = append(warnings, f.Text+" => "+f.Remedy)
 			}
+			testutil.Want(t, name+": the finding explains an outage", f.ExplainsOutage, strings.Contains(f.Text, down))
 		}
 		testutil.Want(t, name, strings.Join(warnings, "\n"), c.want)
 	}
