@@ -24,7 +24,7 @@ func TestRisksAreShownOnlyWithARestart(t *testing.T) {
 		}
 		g.flush()
 		if !slices.Equal(got, tt.want) {
-			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+			t.Errorf("%s: got %+v, want %+v", name, got, tt.want)
 		}
 	}
 }
