@@ -160,6 +160,9 @@ func (t *truth) justifies(c doctor.Check, members []agent) bool {
 			return (t.path(a, b)|t.path(b, a))&(blocksUDP|blocksNewUDP) == 0
 		})
 	}
+	if strings.Contains(line, "this agent stalled for") {
+		return true // the agent has measured that, and a busy machine can cause it
+	}
 	if strings.Contains(line, "cannot decrypt") {
 		return all(func(a agent) bool { return t.of(a)&otherKey != 0 })
 	}
